@@ -79,16 +79,18 @@ export interface SeenJob extends StoredJob {
  * The state that a job moves to. Without `priority`, the job keeps its current one. A job that leaves the buried state
  * starts again with no attempts and no crashes.
  *
- * `postpone` refunds the attempt of the reservation. It has no effect on a job that is not reserved.
+ * `postpone` refunds the attempt of the reservation. It has no effect on a job that is not reserved. `error` says why
+ * a task's handler failed. Brokers show it in their console, and the other storages ignore it.
  */
 export type Outcome =
   { readonly to: 'deleted' } |
-  { readonly to: 'buried', readonly priority?: number | undefined } |
+  { readonly to: 'buried', readonly priority?: number | undefined, readonly error?: string | undefined } |
   {
     readonly to: 'ready'
     readonly delayMs: number
     readonly priority?: number | undefined
     readonly postpone?: boolean | undefined
+    readonly error?: string | undefined
   }
 
 /** How many jobs are in each state. */

@@ -4,6 +4,7 @@ import { cryptoRandom } from '../base/prng.ts'
 import type { Duration } from '../client/arguments.ts'
 import { guarded } from '../client/callbacks.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
+import { errorText } from '../client/errors/error-text.ts'
 import { EventLoopTurns } from '../client/consumer/event-loop-turns.ts'
 import { Lifecycle } from '../client/lifecycle.ts'
 import { sleep } from '../client/timers.ts'
@@ -271,9 +272,12 @@ export class Task<T> {
       else this.#report(error, job)
       if (reservation.isCut) return givenBack
       const failures = stored.attempts - (stored.crashes ?? 0)
-      if (failures <= this.#retries) return { to: 'ready', delayMs: backOffMs(this.#backOff, failures, cryptoRandom) }
+      const text = errorText(error, errorBytesMax)
+      if (failures <= this.#retries) {
+        return { to: 'ready', delayMs: backOffMs(this.#backOff, failures, cryptoRandom), error: text }
+      }
       if (reservation.hasHung) this.#report(neverFinished(job.id, job.attempts), job)
-      return { to: 'buried' }
+      return { to: 'buried', error: text }
     } finally {
       handler.isRunning = false
     }
@@ -304,6 +308,9 @@ export class Task<T> {
     guarded(this.#onError, failure => print(failure, job))(error, job)
   }
 }
+
+/** Brokers keep no more of an error's text. */
+const errorBytesMax = 256
 
 const neverFinished = (id: number, attempts: number): RingMQError =>
   new RingMQError('TOO_MANY_ATTEMPTS', `job ${id} was started ${attempts} times, and never finished`)

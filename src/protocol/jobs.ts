@@ -1,6 +1,9 @@
 /** The fields that the job APIs share. */
 import { int16, int32, int64, string } from './schema.ts'
 
+/** Brokers cut the text of a worker's error to this many bytes. */
+export const jobErrorBytesMax = 256
+
 export const jobsError = {
   throttleTimeMs: int32().or(0),
   errorCode: int16(),

@@ -3,9 +3,13 @@ import t, { type Test } from 'tap'
 import type { HostPort } from '../../src/base/address.ts'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { clusterAt } from '../../src/client/cluster/cluster-options.ts'
+import { Cluster } from '../../src/client/cluster/cluster.ts'
+import { JobClient } from '../../src/client/jobs/job-client.ts'
 import type { Broker } from '../../src/index.ts'
 import { BrokerStorage } from '../../src/jobs/broker-storage.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
+import { Task } from '../../src/jobs/task.ts'
 import { openBroker } from '../broker/kit.ts'
 import { closedAddresses, serveJobs } from '../client/kit.ts'
 import { until } from '../until.ts'
@@ -80,6 +84,28 @@ t.test('workers of several programs wait, and each job goes to one of them', asy
   await Promise.all(queues.map(async queue => await queue.stop()))
   await Promise.all(working)
   t.same(done.sort((a, b) => a - b), ids)
+})
+
+t.test("brokers keep the error of a task's handler, also through a kick", async t => {
+  const { queues: [queue], broker } = await startQueues(t, 1)
+  const cluster = new Cluster(clusterAt({ brokers: broker.address }))
+  t.teardown(() => cluster.close())
+  const task = new Task(queue!, {
+    topic: 'images',
+    retries: 0,
+    handler: () => {
+      throw new Error('cannot read the image', { cause: 'HEIC' })
+    },
+    onError: () => {}
+  })
+  const id = await task.put('rug.heic')
+  const find = async () => await new JobClient(cluster).find(id)
+  t.equal((await find())?.lastError, '')
+  task.start()
+  await until(async () => (await find())?.state === 'buried')
+  await task.stop()
+  await queue!.kick(id)
+  t.has(await find(), { state: 'ready', lastError: 'Error: cannot read the image; caused by HEIC' })
 })
 
 t.test('a wait ends by its signal or its time, and the next worker gets the job', async t => {

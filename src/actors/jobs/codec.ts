@@ -174,13 +174,13 @@ const targets = ['deleted', 'ready', 'buried'] as const
 
 /**
  * 0 replyTo u32 | 4 correlation u32 | 8 id f64 | 16 token f64 | 24 delay ms f64 | 32 priority f64 | 40 to u16 |
- * 42 postpone u8 | 43 has caller u8 | 44 caller
+ * 42 flags u8 (1: postpone, 2: has error) | 43 has caller u8 | 44 error | caller
  */
 const finishJob: MessageCodec<FinishJob> = {
   kind: 'finish-job',
   code: 34,
-  size: ({ caller }) => 44 + callerBytes(caller),
-  write: ({ replyTo, correlation, id, token, delayMs, priority, to, postpone, caller }, memory, offset) => {
+  size: ({ error, caller }) => 44 + (error === undefined ? 0 : textBytes(error)) + callerBytes(caller),
+  write: ({ replyTo, correlation, id, token, delayMs, priority, to, postpone, error, caller }, memory, offset) => {
     const { view } = memory
     view.setUint32(offset, replyTo, true)
     view.setUint32(offset + 4, correlation, true)
@@ -189,12 +189,16 @@ const finishJob: MessageCodec<FinishJob> = {
     view.setFloat64(offset + 24, delayMs, true)
     view.setFloat64(offset + 32, priority, true)
     view.setUint16(offset + 40, targets.indexOf(to), true)
-    view.setUint8(offset + 42, postpone === true ? 1 : 0)
+    view.setUint8(offset + 42, (postpone === true ? 1 : 0) | (error === undefined ? 0 : 2))
     view.setUint8(offset + 43, caller === undefined ? 0 : 1)
-    if (caller !== undefined) putCaller(new Fields(memory, offset + 44), caller)
+    const fields = new Fields(memory, offset + 44)
+    if (error !== undefined) fields.putText(error)
+    if (caller !== undefined) putCaller(fields, caller)
   },
   read: (memory, offset) => {
     const { view } = memory
+    const flags = view.getUint8(offset + 42)
+    const fields = new Fields(memory, offset + 44)
     return {
       kind: 'finish-job',
       replyTo: view.getUint32(offset, true) as ActorId,
@@ -204,8 +208,9 @@ const finishJob: MessageCodec<FinishJob> = {
       delayMs: view.getFloat64(offset + 24, true),
       priority: view.getFloat64(offset + 32, true),
       to: targets[view.getUint16(offset + 40, true)]!,
-      postpone: view.getUint8(offset + 42) === 1,
-      caller: view.getUint8(offset + 43) === 0 ? undefined : readCaller(new Fields(memory, offset + 44))
+      postpone: (flags & 1) !== 0,
+      error: (flags & 2) === 0 ? undefined : fields.text()!,
+      caller: view.getUint8(offset + 43) === 0 ? undefined : readCaller(fields)
     }
   }
 }

@@ -44,7 +44,7 @@ export class JobChanges {
   }
 
   /** Releases, buries or kicks a job. */
-  move (row: number, { id, to, delayMs, priority, postpone }: FinishJob, committed: () => void): void {
+  move (row: number, { id, to, delayMs, priority, postpone, error }: FinishJob, committed: () => void): void {
     const { rows, tubes, entries, histories, dateMs } = this.#options
     const change: Change = to === 'buried'
       ? { state: RowState.buried, due: dateMs() }
@@ -60,6 +60,7 @@ export class JobChanges {
       history[count]++
       history.earlierAttempts += uncounted
       history.delayMs = delayMs
+      if (error !== undefined) history.lastError = error
       committed()
     })
   }

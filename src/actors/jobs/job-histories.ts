@@ -7,6 +7,7 @@ export interface JobHistory {
   releases: number
   buries: number
   kicks: number
+  lastError?: string
 }
 
 export const noHistory: Readonly<JobHistory> = {

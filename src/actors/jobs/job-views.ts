@@ -123,11 +123,13 @@ export class JobViews {
       const hasLeft = (row: number, index: number): boolean =>
         rows.find(jobs[index]!.id) !== row || rows.place(row).segment !== segments[index]
       if (!isRead && found.some(hasLeft)) return this.#find(request, now, dateMs, out, done)
-      const seen = (isRead ? jobs : []).map(({ dueMs, ...job }, index) => {
+      const seen = (isRead ? jobs : []).map(({ dueMs, lastError, ...job }, index) => {
         const whole = read[index]!
         const createdMs = createdMsOf(whole)
         const delayMs = histories.find(job.id)?.delayMs ?? Math.max(0, dueMs - createdMs)
-        return { ...job, delayMs, createdMs, body: withBody ? jobBytes(whole)! : noBody }
+        // An error may quote the body, so it needs the same right.
+        const error = withBody && lastError !== undefined && { lastError }
+        return { ...job, ...error, delayMs, createdMs, body: withBody ? jobBytes(whole)! : noBody }
       })
       done(
         {

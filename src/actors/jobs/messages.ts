@@ -120,6 +120,8 @@ export interface FinishJob extends Request, FromClient {
   readonly priority: number
   /** Whether the released reservation is left out of the job's `attempts`. It applies only if `to` is `ready`. */
   readonly postpone?: boolean
+  /** Why the worker releases or buries the job, in at most 256 bytes. Earlier versions ignore it. */
+  readonly error?: string | undefined
 }
 /** Restarts the TTR of a reservation. The response is {@link JobDone}. */
 export interface ExtendJob extends Request, FromClient {
@@ -208,6 +210,8 @@ export interface SeenJob extends Omit<ClaimedJob, 'body'> {
   readonly releases: number
   readonly buries: number
   readonly kicks: number
+  /** The last error that a worker has reported to this leader. Like the body, it is sent only on request. */
+  readonly lastError?: string | undefined
   /** The bytes are borrowed. Empty if the body was not requested. */
   readonly body: Uint8Array
 }

@@ -92,7 +92,8 @@ const seenJob = objectOf<SeenJob>({
   timeouts: isCount,
   releases: isCount,
   buries: isCount,
-  kicks: isCount
+  kicks: isCount,
+  lastError: optional(isText)
 })
 const tubeCounts = objectOf<TubeCounts>({
   name: isTube,
@@ -129,6 +130,7 @@ const kinds: Readonly<Record<JobMessage['kind'] | RemoteReply['kind'], RemoteKin
     delayMs: isAmount,
     priority: integerOf(-1, 2 ** 32 - 1),
     postpone: mayFlag,
+    error: optional(isText),
     caller
   }, 'job-done'),
   'extend-job': kind<ExtendJob>({ id: isCount, token: isCount, caller }, 'job-done'),

@@ -1,5 +1,6 @@
 /** Describes a handler's error in one short text. It includes the causes, since `fetch failed` alone is useless. */
 import { inspect } from 'node:util'
+import { cutText } from '../../base/text/cut.ts'
 import { withoutSecrets } from '../../base/text/secrets.ts'
 
 const errorsMax = 8
@@ -15,7 +16,7 @@ export function errorText (error: unknown, bytesMax: number): string {
   const byLength = [...parts.keys()].sort((a, b) => parts[a]!.length - parts[b]!.length)
   let leftBytes = bytesMax
   for (const [rank, i] of byLength.entries()) {
-    parts[i] = cut(parts[i]!, Math.floor(leftBytes / (parts.length - rank)))
+    parts[i] = cutText(parts[i]!, Math.floor(leftBytes / (parts.length - rank)))
     leftBytes -= Buffer.byteLength(parts[i])
   }
   return parts.join('')
@@ -44,7 +45,3 @@ function textOf (error: unknown, showsCode: boolean): string {
     return 'an error that cannot be shown'
   }
 }
-
-/** Truncates text to `bytesMax` bytes, dropping a character that would be cut in the middle. */
-const cut = (text: string, bytesMax: number): string =>
-  new TextDecoder().decode(Buffer.from(text).subarray(0, bytesMax), { stream: true })

@@ -84,6 +84,8 @@ export interface JobToFinish {
   readonly priority?: number | undefined
   /** If true, releasing a reserved job does not count as an attempt. This is ignored below feature level 8. */
   readonly postpone?: boolean | undefined
+  /** Why the job is released or buried. */
+  readonly error?: string | undefined
 }
 
 const states: readonly JobState[] = ['ready', 'delayed', 'reserved', 'buried']
@@ -214,8 +216,8 @@ export class JobClient {
       attempts++
       return {
         jobs: open.map(index => {
-          const { id, token, to, delayMs = 0, priority = -1, postpone } = jobs[index]!
-          return { id, token, to: outcomes.indexOf(to), delayMs, priority, postpone }
+          const { id, token, to, delayMs = 0, priority = -1, postpone, error } = jobs[index]!
+          return { id, token, to: outcomes.indexOf(to), delayMs, priority, postpone, error }
         })
       }
     }, {

@@ -38,7 +38,9 @@ export const jobFind = defineApi({
       releases: int32(),
       buries: int32(),
       kicks: int32(),
-      body: byteString()
+      body: byteString(),
+      /** The last error that a worker has reported to the current leader. It is sent only with the body. */
+      lastError: string().or('').tagged(1)
     }).or([])
   }
 })

@@ -1,7 +1,7 @@
 /** Deletes, releases, kicks, buries or touches jobs. The broker responds when the change is committed. */
 import { defineApi } from '../api.ts'
 import { jobsError } from '../jobs.ts'
-import { array, bool, int16, int64, int8 } from '../schema.ts'
+import { array, bool, int16, int64, int8, string } from '../schema.ts'
 
 export const jobFinish = defineApi({
   key: 10042,
@@ -20,7 +20,9 @@ export const jobFinish = defineApi({
       /** The new priority, or -1 to keep the current one. */
       priority: int64().or(-1),
       /** Whether a released job's reservation is not counted as an attempt. It is ignored below feature level 8. */
-      postpone: bool().tagged(0)
+      postpone: bool().tagged(0),
+      /** Why the worker releases or buries the job. The leader keeps its first 256 bytes in memory. */
+      error: string().or('').tagged(1)
     })
   },
   response: {

@@ -58,6 +58,7 @@ const messages: readonly Hot[] = [
     priority: -1,
     to,
     postpone: to === 'ready',
+    error: to === 'deleted' ? undefined : 'Error: größer',
     caller
   }))),
   { kind: 'job-done', ...responded, isDone: true, isRepeated: false },

@@ -84,10 +84,10 @@ export const jobRoutes = [
     return attachment((await requireJob(door, id)).body, 'application/octet-stream', `job-${id}.bin`)
   }),
 
-  route(schemas.changeJob, async (door, { params: { id, action }, query: { token = 0, delay, priority } }) => {
+  route(schemas.changeJob, async (door, { params: { id, action }, query: { token = 0, delay, priority, error } }) => {
     const { to, right } = actions[action]
     if (right === undefined && token === 0) throw invalid(`${action} needs ?token=, from the response to reserve`)
-    const [result] = await door.jobs.finish([{ id, token, to, delayMs: delay, priority }])
+    const [result] = await door.jobs.finish([{ id, token, to, delayMs: delay, priority, error }])
     if (result!.isDone) return
     const job = await requireJob(door, id)
     if (token === 0) await explainDenial(door, right!, 'tube', job.tube)
@@ -127,6 +127,6 @@ function showTube (tube: TubeCounts, sample: Samples): schemas.Tube {
 }
 
 function showJob (job: SeenJob, showing: Showing): schemas.Job {
-  const { delayMs, body, ...facts } = job
-  return { ...facts, body: showBytes(body, showing), findings: jobFindings(job) }
+  const { delayMs, body, lastError, ...facts } = job
+  return { ...facts, lastError: lastError || null, body: showBytes(body, showing), findings: jobFindings(job) }
 }

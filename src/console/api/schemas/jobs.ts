@@ -12,6 +12,7 @@ import {
   paging,
   search,
   showing,
+  text,
   whole
 } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
@@ -60,6 +61,7 @@ export const job = v.object({
   releases: v.number(),
   buries: v.number(),
   kicks: v.number(),
+  lastError: doc(v.nullable(v.string()), "The last error that a worker has reported to the queue's current leader."),
   findings: doc(v.array(finding), 'What went wrong with the job, as far as the broker knows.')
 })
 export type Job = Shape<typeof job>
@@ -166,5 +168,10 @@ export const changeJob = endpoint({
     '`finish`, `release` and `touch` need the token of the reservation, as does any change of a reserved job.',
   right: 'Read on the tube with a token; otherwise Alter, or Delete to delete',
   params: { ...ofJob, action: v.picklist(['finish', 'release', 'bury', 'touch', 'kick', 'delete']) },
-  query: { token: v.optional(whole(1)), delay: v.optional(duration(), 0), priority: v.optional(priority) }
+  query: {
+    token: v.optional(whole(1)),
+    delay: v.optional(duration(), 0),
+    priority: v.optional(priority),
+    error: v.optional(doc(text(), 'Why the job is released or buried. The broker keeps 256 bytes of it.'))
+  }
 })

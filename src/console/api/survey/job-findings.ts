@@ -1,12 +1,15 @@
-/** Explains in words what went wrong with a job or a tube. Brokers count what happens to a job, but store no errors. */
+/** Explains in words what went wrong with a job or a tube. */
 import { spanAsText } from '../../../base/text/span.ts'
 import type { SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
 import type { Finding } from '../schemas/common.ts'
 
 const times = (count: number): string => count === 1 ? 'once' : `${count} times`
-const noErrorText = "The broker does not store a worker's error; look for this job's id in the worker's log."
+const noErrorText =
+  "The worker reported no error, or the queue's leader has changed since. Look for this job's id in " +
+  "the worker's log."
 
-export function jobFindings ({ state, attempts, crashes, timeouts, ttrMs, remainingMs }: SeenJob): Finding[] {
+export function jobFindings (job: SeenJob): Finding[] {
+  const { state, attempts, crashes, timeouts, ttrMs, remainingMs, lastError } = job
   const findings: Finding[] = []
   const add = (code: string, detail: string): number => findings.push({ code, detail })
   // Unlike the counters of releases and burials, these two survive a change of the leader.
@@ -28,8 +31,8 @@ export function jobFindings ({ state, attempts, crashes, timeouts, ttrMs, remain
     const next = state === 'delayed' ? ` It runs again in ${spanAsText(remainingMs)}.` : ''
     add(
       'failed',
-      `A worker released or buried the job ${times(failures)}, as it does when its handler fails.${next} ` +
-        noErrorText
+      `A worker released or buried the job ${times(failures)}, as it does when its handler fails.${next}` +
+        (lastError === '' ? ` ${noErrorText}` : '')
     )
   }
   return findings

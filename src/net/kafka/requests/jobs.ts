@@ -19,12 +19,14 @@ import { noActor, type TopicsCreated } from '../../../actors/controller/messages
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { ActorId } from '../../../base/domain/ids.ts'
 import { isInternal, jobsTopic } from '../../../base/domain/internal-topics.ts'
+import { cutText } from '../../../base/text/cut.ts'
 import type { RequestOf } from '../../../protocol/api.ts'
 import type { jobFind } from '../../../protocol/apis/job-find.ts'
 import type { jobFinish } from '../../../protocol/apis/job-finish.ts'
 import type { jobPut } from '../../../protocol/apis/job-put.ts'
 import type { jobReserve } from '../../../protocol/apis/job-reserve.ts'
 import type { jobTubes } from '../../../protocol/apis/job-tubes.ts'
+import { jobErrorBytesMax } from '../../../protocol/jobs.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -104,11 +106,21 @@ export function handleJobFinish (
   askSeveral(
     exchange,
     context,
-    jobs.map(({ id, token, to, delayMs, priority, postpone }) => ({
+    jobs.map(({ id, token, to, delayMs, priority, postpone, error }) => ({
       target,
       body: to === toExtend
         ? { kind: 'extend-job', id, token, caller }
-        : { kind: 'finish-job', id, token, to: outcomes[to]!, delayMs, priority, postpone, caller }
+        : {
+          kind: 'finish-job',
+          id,
+          token,
+          to: outcomes[to]!,
+          delayMs,
+          priority,
+          postpone,
+          error: errorOf(error),
+          caller
+        }
     })),
     deadlineMs,
     replies => ({
@@ -247,6 +259,9 @@ function reject (exchange: Exchange, errorCode: ErrorCode): true {
   exchange.respond({ errorCode })
   return true
 }
+
+/** A long text is cut rather than rejected, because ending a reservation must always work. */
+const errorOf = (text: string): string | undefined => text === '' ? undefined : cutText(text, jobErrorBytesMax)
 
 const isTube = (name: string): boolean => name !== '' && Buffer.byteLength(name) <= tubeBytesMax
 

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import type { Job, Tube as TubeDetails } from '../../../console/api/schemas/jobs.ts'
 import { Opener } from '../../components/action.tsx'
-import { Badge, Card, Empty, Facts, Segments, Time } from '../../components/basics.tsx'
+import { Badge, Card, Empty, Facts, Notice, Segments, Time } from '../../components/basics.tsx'
 import { BytesView, Excerpt, excerptBytes } from '../../components/bytes.tsx'
 import { Dialog } from '../../components/dialog.tsx'
 import { History } from '../../components/history.tsx'
@@ -93,6 +93,7 @@ function Jobs ({ tube }: { tube: TubeDetails }): VNode {
                     <Excerpt bytes={job.body} />
                   </a>
               },
+              { title: 'Last error', isMinor: true, cell: job => job.lastError },
               numberColumn('Attempts', job => job.attempts, { width: 88, isMinor: true }),
               numberColumn('Priority', job => job.priority, { width: 84, isMinor: true }),
               numberColumn('Put', job => job.createdMs, {
@@ -117,6 +118,11 @@ function JobDrawer ({ id }: { id: number }): VNode {
         {job =>
           <>
             <Findings title='Why this job failed' findings={job.findings} />
+            {job.lastError !== null && <Notice tone='bad' title='Last error'>
+              <p>
+                <code>{job.lastError}</code>
+              </p>
+            </Notice>}
             <Facts
               facts={{
                 State: <Badge tone={tones[job.state]}>{job.state}</Badge>,
