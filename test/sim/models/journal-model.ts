@@ -50,9 +50,7 @@ class JournalModel {
 
   run ({ steps, faults }: JournalWalk): void {
     const { machine } = this
-    const options = { path: dataDir, disk: machine.disk, random: seededRandom(1), lock: false }
-    machine.on(undefined, async () => await DataDirectory.open(options))
-    this.#finishWork()
+    this.#openDirectory()
     machine.start()
     this.#openAll()
     for (let step = 0; step < steps && this.problem === undefined; step++) {
@@ -65,12 +63,24 @@ class JournalModel {
     machine.failingSyncs = machine.failingOperations = 0
     machine.disk.capacity = Infinity
     this.#strike('power-loss', steps)
+    this.#openDirectory()
     this.#openAll()
     if (this.problem === undefined) this.#stop()
   }
 
   #finishWork (): void {
     while (this.machine.step());
+  }
+
+  /** Opens the data folder as a starting broker does, which also finishes interrupted removals of logs. */
+  #openDirectory (): void {
+    const options = { path: dataDir, disk: this.machine.disk, random: seededRandom(1), lock: false }
+    this.machine.on(undefined, async () => {
+      await DataDirectory.open(options).catch((error: unknown) => {
+        this.problem ??= `the data folder does not open: ${String(error)}`
+      })
+    })
+    this.#finishWork()
   }
 
   #openAll (): void {
