@@ -4,6 +4,7 @@ import { basename, dirname, join } from 'node:path'
 import { type Disk, RealDisk } from '../../disk/disk.ts'
 import { type LogPoint, readCheckpoint } from '../../log/checkpoint.ts'
 import { cleanedName, neverCleaned, readCleaned } from '../../log/cleaned-file.ts'
+import { listJournals, type TicketName, ticketPath, ticketsOf } from '../../log/journal/journal-format.ts'
 import { offsetOfName, segmentPath } from '../../log/segment.ts'
 import { LogReport, type ReportFlags } from './log-report.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -18,7 +19,7 @@ export interface InspectFlags extends ReportFlags {
 
 export async function inspectLog (path: string, flags: InspectFlags): Promise<void> {
   const disk = new RealDisk()
-  const { directory, durable, bases, chosen } = await findSegments(disk, path)
+  const { directory, durable, tickets, bases, chosen } = await findSegments(disk, path)
   const report = new LogReport(flags, flags.records === true ? await import('../messages/record-view.ts') : undefined)
   let end: number | undefined
   for (const base of chosen) {
@@ -36,7 +37,9 @@ export async function inspectLog (path: string, flags: InspectFlags): Promise<vo
     if (durable?.segmentBase === base && file.size < durable.segmentSize) {
       report.damage(`the file has ${file.size} bytes, but had ${durable.segmentSize}`)
     }
-    end = await walkSegment(disk, file, report)
+    const ticket = tickets.find(({ segmentBase }) => segmentBase === base)
+    const isJournaled = ticket !== undefined && await reportJournal(disk, directory, ticket, report)
+    end = await walkSegment(disk, { ...file, isJournaled }, report)
     if (isStdoutClosed()) return
   }
   if (chosen === bases && durable !== undefined && durable.segmentBase > bases.at(-1)!) {
@@ -48,6 +51,19 @@ export async function inspectLog (path: string, flags: InspectFlags): Promise<vo
   if (report.damages > 0) {
     throw new CliError(`${path} is damaged in ${plural(report.damages, 'place')}`, exitCode.damaged)
   }
+}
+
+/** Says that a segment depends on a journal. Returns whether that journal exists. */
+async function reportJournal (disk: Disk, directory: string, ticket: TicketName, report: LogReport): Promise<boolean> {
+  const folder = join(directory, '..', '..', 'meta')
+  const text = `the newest records may be only in journal ${ticket.journalId}`
+  const exists = (await listJournals(disk, folder)).has(ticket.journalId)
+  if (exists) report.note(`${text} in ${folder}`)
+  // A broker that has just stopped has removed the ticket before the journal.
+  else if (await disk.stat(ticketPath(directory, ticket)) !== undefined) {
+    report.damage(`${text}, which is missing from ${folder}`)
+  }
+  return exists
 }
 
 async function reportCleaned (disk: Disk, directory: string, report: LogReport): Promise<void> {
@@ -64,6 +80,7 @@ interface Segments {
   readonly directory: string
   /** The durable end of the log according to the checkpoint, or undefined if that is unknown. */
   readonly durable: LogPoint | undefined
+  readonly tickets: readonly TicketName[]
   /** The base offsets of all segments in the folder, oldest first. */
   readonly bases: readonly number[]
   /** The base offsets of the segments to inspect. */
@@ -78,9 +95,10 @@ async function findSegments (disk: Disk, path: string): Promise<Segments> {
   // Read the checkpoint before the files, so that they contain all that it covers even while a broker is writing.
   const durable = (await readCheckpoint(disk, directory, 0))?.state.durable
   const names = await disk.list(directory)
+  const tickets = ticketsOf(names)
   const bases = names.map(name => offsetOfName(name, 'log')).filter(base => base !== undefined)
   if (status.isDirectory()) {
-    if (bases.length > 0) return { directory, durable, bases, chosen: bases }
+    if (bases.length > 0) return { directory, durable, tickets, bases, chosen: bases }
     const [partition] = names.includes('topics') ? await disk.list(join(path, 'topics')) : []
     throw new CliError(
       `${path} has no segments; name the folder of a partition${
@@ -98,7 +116,7 @@ async function findSegments (disk: Disk, path: string): Promise<Segments> {
       exitCode.usage
     )
   }
-  return { directory, durable, bases, chosen: [base] }
+  return { directory, durable, tickets, bases, chosen: [base] }
 }
 
 /** Returns undefined if the broker has deleted the segment since it was listed. */

@@ -20,6 +20,8 @@ export interface SegmentFile {
    * for a fully durable segment.
    */
   readonly openFrom: number
+  /** Whether a journal holds the acknowledged batches from `openFrom` on, which a power loss may take from the file. */
+  readonly isJournaled?: boolean
 }
 
 export interface BatchVisitor {
@@ -42,7 +44,7 @@ const writeMs = 100
 /** Returns the offset after the last batch, or undefined if damage or compaction makes that unknown. */
 export async function walkSegment (
   disk: Disk,
-  { path, base, id, size, openFrom }: SegmentFile,
+  { path, base, id, size, openFrom, isJournaled = false }: SegmentFile,
   visitor: BatchVisitor
 ): Promise<number | undefined> {
   let position = 0
@@ -82,6 +84,9 @@ export async function walkSegment (
     if (position >= openFrom && suspect !== position) {
       suspect = position
       await setTimeout(writeMs)
+    } else if (position >= openFrom && isJournaled) {
+      visitor.unreadable(position, 'writes are missing; the next start of the broker replays its journal', false)
+      return expected
     } else if (position >= openFrom && next.fault && !next.batchAfterFault) {
       visitor.unreadable(position, 'half a write; the next start of the broker cuts it off', false)
       return expected

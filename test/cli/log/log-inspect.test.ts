@@ -17,6 +17,7 @@ import { walkSegment } from '../../../src/cli/log/segment-walk.ts'
 import { RealDisk } from '../../../src/disk/disk.ts'
 import { RingMQ, startBroker } from '../../../src/index.ts'
 import { neverCleaned, writeCleaned } from '../../../src/log/cleaned-file.ts'
+import { journalIdOf, journalPath, ticketPath } from '../../../src/log/journal/journal-format.ts'
 import { segmentPath } from '../../../src/log/segment.ts'
 import { compactionBatch } from '../../../src/record/control-record.ts'
 import { gapBatch } from '../../../src/record/gap-batch.ts'
@@ -138,6 +139,26 @@ t.test('damage is found, wherever it is', async t => {
     code: 0,
     stdout: /note: at \d+: half a write; the next start of the broker cuts it off\n/
   }, 'what a killed broker leaves is no damage')
+})
+
+t.test('what a power loss takes from a segment is no damage while its journal exists', async t => {
+  const [meta, crashed] = [join(dataDir, 'crashed', 'meta'), join(dataDir, 'crashed', 'topics', 'a-0')]
+  for (const path of [meta, crashed]) mkdirSync(path, { recursive: true })
+  const batches = [0, 1, 2].map(offset => {
+    const batch = batchOf(['x'.repeat(500)])
+    stamp(batch, 0, offset, 1)
+    return offset === 1 ? batch.fill(0) : batch
+  })
+  writeFileSync(segmentPath(crashed, 0, 'log'), Buffer.concat(batches))
+  const journalId = journalIdOf({ run: 1, thread: 0 }, 2)
+  writeFileSync(ticketPath(crashed, { segmentBase: 0 as Offset, journalId, number: 1 }), '')
+  writeFileSync(journalPath(meta, journalId, 0), '')
+  const { code, stdout } = await inspect(crashed)
+  t.equal(code, 0)
+  t.match(stdout, `note: the newest records may be only in journal ${journalId} in ${meta}\n`)
+  t.match(stdout, /note: at \d+: writes are missing; the next start of the broker replays its journal\n/)
+  rmSync(journalPath(meta, journalId, 0))
+  t.match(await inspect(crashed), { code: 8, stdout: /DAMAGED: .* which is missing from .*DAMAGED at \d+: no batch/s })
 })
 
 t.test('a compacted log shows its gaps, compaction entries and progress', async t => {
