@@ -24,6 +24,7 @@ import type { ReactorInit } from './actor-specs.ts'
 import { openWriteBatch } from './batched-sends.ts'
 import type * as ControlActors from './control-actors.ts'
 import type * as Coordinators from './coordinator-shards.ts'
+import { loadLate } from './load-late.ts'
 import type { openJobs } from './open-jobs.ts'
 import type { openMonitor } from './open-monitor.ts'
 import type { openPeers } from './open-peers.ts'
@@ -132,8 +133,8 @@ export function nodePorts (
     openJobs: async () => (await import('./open-jobs.ts')).openJobs,
     openPeers: async () => (await import('./open-peers.ts')).openPeers,
     controlActors: async () => await import('./control-actors.ts'),
-    coordinators: async () => await import('./coordinator-shards.ts'),
-    pendingJobs: async () => (await import('../actors/jobs/pending-jobs.ts')).PendingJobs,
+    coordinators: loadLate(async () => await import('./coordinator-shards.ts')),
+    pendingJobs: loadLate(async () => (await import('../actors/jobs/pending-jobs.ts')).PendingJobs),
     every: (periodMs, callback) => {
       const timer = setInterval(callback, periodMs).unref()
       return () => clearInterval(timer)

@@ -52,6 +52,7 @@ t.test('a standalone broker with security off', async t => {
     [false, false, false],
     'loads no unused code'
   )
+  t.same(await threadsWith(/package-version/), [true, true, true], 'reads its version before an upgrade can change it')
   t.same(await threadsWith(/valibot/), [true, false, false], 'only the main thread parses settings')
   const unusedConsole = /hono|\/src\/console\/|console-gate\.ts|^node:http$/
   t.same(await loaded(unusedConsole), [[], [], []], 'loads nothing for a console that is not used')

@@ -5,6 +5,7 @@ import { holdsDeadLetters } from '../../base/domain/dead-letters.ts'
 import { type Metric, metrics } from '../../base/metrics/metrics.ts'
 import type { Gauge } from '../../base/metrics/series.ts'
 import { sumTopicMetrics } from '../../base/metrics/topic-metrics.ts'
+import { version } from '../../base/package-version.ts'
 import { apis } from '../../protocol/apis.ts'
 import {
   clusterStatus,
@@ -77,7 +78,6 @@ export class BrokerPages implements HttpPages {
   async metrics (): Promise<MetricsPage> {
     const { config, broker, threads, metrics: counters, topicMetrics } = this.#options
     const { metadata } = this.#gateway
-    const { version } = await import('../../base/package-version.ts')
     const topics = new Map<string, readonly number[]>()
     for (const [topicId, values] of sumTopicMetrics(topicMetrics, threads)) {
       const topic = metadata.byId(topicId)
