@@ -13,13 +13,10 @@ import { JobsLeader } from '../net/beanstalk/jobs-leader.ts'
 import type { ClientSockets } from '../net/client-socket.ts'
 
 /**
- * The memory for job bodies that are being received or are in flight to the leader, and the number of tubes that
- * clients may refer to. The threads divide both, but each gets a minimum, because clients are not spread evenly.
+ * A thread's memory for job bodies that are being received or are in flight to the leader. It is allocated on demand.
+ * The threads do not divide it, because the clients that need it may all be on one thread.
  */
 const memoryBytes = 64 << 20
-const threadMemoryBytesMin = 16 << 20
-const tubesMax = 100_000
-const threadTubesMin = 10_000
 
 export interface OpenJobsOptions {
   readonly init: ReactorInit
@@ -57,8 +54,7 @@ export function openJobs (
       connectionsMax: init.config.maxConnections,
       descriptorShortage: descriptor => descriptors?.shortageAt(descriptor),
       jobBytesMax: init.config.jobsMaxBytes,
-      memoryBytes: Math.max(threadMemoryBytesMin, Math.floor(memoryBytes / threads)),
-      tubesMax: Math.max(threadTubesMin, Math.floor(tubesMax / threads)),
+      memoryBytes,
       process: {
         id: init.incarnation.toString(16).padStart(16, '0'),
         host: { name: hostname(), os: osVersion(), platform: machine() }

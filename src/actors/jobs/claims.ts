@@ -17,6 +17,7 @@ import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox, TimerId } from '../../runtime/actor.ts'
 import { isOwnerOf } from './job-access.ts'
 import { jobBytes } from './job-bodies.ts'
+import { allTubesMax } from './job-limits.ts'
 import type { JobParts } from './job-parts.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from './messages.ts'
 import type { Tube, Tubes } from './tubes.ts'
@@ -226,12 +227,11 @@ export class Claims {
   }
 
   #isFull (names: readonly string[]): boolean {
-    const { reservations, jobLimits: { claimsMax, reservationsMax, tubesMax } } = this.#options
-    if (this.#open.size > claimsMax || reservations.count >= reservationsMax) return true
-    // A claim creates the tubes that it names. Claims may exceed the tube limit by half, so that workers can still wait
-    // for jobs when puts have reached that limit.
+    const { reservations, jobLimits } = this.#options
+    if (this.#open.size > jobLimits.claimsMax || reservations.count >= jobLimits.reservationsMax) return true
+    // A claim creates the tubes that it names.
     const tubes = this.#options.tubes()
-    return tubes.count + names.length > 1.5 * tubesMax && names.some(name => tubes.find(name) === undefined)
+    return tubes.count + names.length > allTubesMax(jobLimits) && names.some(name => tubes.find(name) === undefined)
   }
 
   /**

@@ -25,3 +25,9 @@ export function jobLimitsOf (heapBytes = 2 ** 31): JobLimits {
     putsBytesMax: 128 << 20
   }
 }
+
+/**
+ * Returns the maximum number of tubes, including those that clients only use, watch or wait for. The margin lets
+ * workers wait for jobs when puts have reached their limit.
+ */
+export const allTubesMax = ({ tubesMax }: JobLimits): number => 1.5 * tubesMax

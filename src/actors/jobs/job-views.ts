@@ -7,6 +7,7 @@ import type { Outbox, Reply } from '../../runtime/actor.ts'
 import { type Claim, describe } from './claims.ts'
 import { jobBytes } from './job-bodies.ts'
 import { noHistory } from './job-histories.ts'
+import { allTubesMax } from './job-limits.ts'
 import type { JobParts } from './job-parts.ts'
 import type { FindJob, JobFound, JobState, ListTubes, SeenJob, TubeCounts, TubesListed, UseTubes } from './messages.ts'
 import type { Tube, Tubes } from './tubes.ts'
@@ -51,7 +52,11 @@ export class JobViews {
     this.#readings = 0
   }
 
-  use ({ from, tubes }: UseTubes, now: number): void {
+  /** Leaves out new tubes above the limit. Each edge limits only its own, and a cluster may have hundreds of edges. */
+  use ({ from, tubes: reported }: UseTubes, now: number): void {
+    const known = this.#options.tubes()
+    let room = allTubesMax(this.#options.jobLimits) - known.count
+    const tubes = reported.filter(([name]) => known.find(name) !== undefined || --room >= 0)
     this.#count(tubes, 1)
     this.#forget(from)
     if (tubes.length > 0) this.#edges.set(from, { tubes, at: now })

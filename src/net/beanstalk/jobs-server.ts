@@ -45,8 +45,6 @@ export interface JobsServerOptions extends ConnectionCapacity {
   readonly jobBytesMax: number
   /** The memory for job bodies that are being received or are in flight to the leader. */
   readonly memoryBytes: number
-  /** The most tubes that all clients of the thread together may refer to. */
-  readonly tubesMax: number
   readonly process: Pick<ProcessStats, 'id' | 'host'>
   /** Returns the uptime of the process. */
   uptimeSeconds(): number
@@ -89,7 +87,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
     this.port = parts.port
     this.pool = new FramePool(options.memoryBytes)
     this.backlog = new Backlog(backlogShare * options.memoryBytes)
-    this.tubes = new TubeReferences(parts.port, options.tubesMax)
+    this.tubes = new TubeReferences(parts.port)
     this.metrics = parts.metrics
     this.jobBytesMax = options.jobBytesMax
     this.#options = options

@@ -9,24 +9,24 @@ import type { JobsPort } from './jobs-port.ts'
  * many tubes per millisecond on average.
  */
 const tubesPerMs = 16
+/** The most tubes that all clients of the thread together may refer to. */
+const tubesMax = 100_000
 /** The tube that always exists. */
 const defaultTube = 'default'
 
 export class TubeReferences {
   readonly #port: JobsPort
   readonly #counts = new Map<string, { using: number, watching: number }>([[defaultTube, { using: 0, watching: 0 }]])
-  readonly #tubesMax: number
   #hasChanged = false
   #sentMs = -Infinity
 
-  constructor (port: JobsPort, tubesMax: number) {
-    this.#tubesMax = tubesMax
+  constructor (port: JobsPort) {
     this.#port = port
   }
 
   /** Whether one more client can refer to the tube. */
   hasCapacity (tube: string): boolean {
-    return this.#counts.size < this.#tubesMax || this.#counts.has(tube)
+    return this.#counts.size < tubesMax || this.#counts.has(tube)
   }
 
   /** Adds to the numbers of clients that use and that watch the tube. */

@@ -2,6 +2,7 @@
 import t from 'tap'
 import { JobHistories } from '../../../src/actors/jobs/job-histories.ts'
 import { type JobLimits, jobLimitsOf } from '../../../src/actors/jobs/job-limits.ts'
+import type { TubeCounts } from '../../../src/actors/jobs/messages.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { type Jobs, setUp } from './kit.ts'
 
@@ -20,6 +21,23 @@ t.test('a put is refused that would begin one tube too many', async t => {
   t.match(await jobs.call(jobs.claimRequest({ tubes: ['c', 'd'] })), throttled)
   await jobs.finish(1, 0, 'deleted')
   t.equal(await jobs.put('x', { tube: 'c' }), 4)
+  await jobs.done()
+})
+
+t.test('the tubes that clients use are limited across all threads', async t => {
+  const jobs = await limited({ tubesMax: 2 })
+  const use = (from: number, names: string[]): void =>
+    jobs.leader.tell({ kind: 'use-tubes', from, tubes: names.map(name => [name, 1, 0]) })
+  const users = async (): Promise<string> => {
+    const { tubes } = await jobs.call({ kind: 'list-tubes', tube: '', limit: 10 })
+    return (tubes as TubeCounts[]).map(({ name, using }) => `${name}${using}`).join(' ')
+  }
+  use(1, ['a', 'b'])
+  use(2, ['c', 'd', 'a'])
+  t.equal(await users(), 'a2 b1 c1')
+  use(1, [])
+  use(2, ['c', 'd', 'a'])
+  t.equal(await users(), 'a1 c1 d1', 'a later report adds the tube once there is room')
   await jobs.done()
 })
 

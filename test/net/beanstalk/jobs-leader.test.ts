@@ -65,7 +65,6 @@ async function listen (t: Test, kit: NetworkKit): Promise<number> {
       connectionsMax: 10,
       jobBytesMax: 65535,
       memoryBytes: 1 << 20,
-      tubesMax: 100,
       process: { id: '', host: { name: '', os: '', platform: '' } },
       uptimeSeconds: () => 0,
       wallMs: () => 0,

@@ -118,7 +118,6 @@ export async function startServer (
       connectionsMax: 100,
       jobBytesMax: 65535,
       memoryBytes: 16 << 20,
-      tubesMax: 100_000,
       uptimeSeconds: () => time.now / 1000,
       process: { id: '0123456789abcdef', host: { name: 'here', os: 'an os', platform: 'a platform' } },
       wallMs: () => time.now,
