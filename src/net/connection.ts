@@ -301,6 +301,14 @@ export class Connection implements CutterOwner {
     this.#socket.once('close', this.#sockets.later(lingerMs, () => this.#socket.destroy()))
   }
 
+  /** Writes the queued bytes and the end of the stream, but goes on reading until the client closes its side. */
+  endOutput (): void {
+    this.closeReason ??= ''
+    this.flush()
+    this.#sendBatched()
+    this.#socket.end()
+  }
+
   /** Drops the connection at once. `reason` is for the log. */
   destroy (reason: string): void {
     this.closeReason ??= reason

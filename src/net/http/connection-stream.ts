@@ -51,6 +51,7 @@ export class ConnectionStream extends Duplex implements Receiver {
   #newest: http.ServerResponse | undefined
   #isIdle = false
   #dropsInput = false
+  #isInvalid = false
 
   constructor (client: HttpClient, requestMsMax: number) {
     super({ allowHalfOpen: false, readableHighWaterMark: sliceBytes })
@@ -108,6 +109,7 @@ export class ConnectionStream extends Duplex implements Receiver {
 
   /** Ends the connection of a client that sent invalid HTTP, after the response to a complete request before that. */
   reject (errorCode: string | undefined): void {
+    this.#isInvalid = true
     if (this.#dropsInput || !this.writable) return
     this.dropInput()
     const newest = this.#newest
@@ -169,7 +171,11 @@ export class ConnectionStream extends Duplex implements Receiver {
 
   override _final (done: () => void): void {
     done()
-    this.#connection.end('')
+    if (!this.#isInvalid && this.#newest?.req.complete === true) return this.#connection.end('')
+    // The client may still be sending. A close would reset the connection, and the client would miss the response.
+    this.dropInput()
+    this.limit(this.#requestMsMax, '')
+    this.#connection.endOutput()
   }
 
   override _destroy (error: Error | null, done: (error?: Error | null) => void): void {

@@ -1,9 +1,6 @@
 /** The errors with which a thread itself responds to requests for the console, in the form of RFC 9457. */
 import type { HttpExchange } from './connection-stream.ts'
 
-/** The time in which a client can finish sending an unwanted body. An earlier close may hide the response. */
-const lingerMs = 2000
-
 export interface Problem {
   readonly status: number
   /** The cause and the remedy. */
@@ -31,9 +28,7 @@ export function respondWithProblem ({ request, response, stream }: HttpExchange,
     'x-content-type-options': 'nosniff',
     connection: 'close'
   })
-  response.write(text)
-  stream.limit(lingerMs, '')
-  if (request.complete) response.end()
-  else request.once('end', () => response.end())
-  request.unpipe().resume()
+  request.unpipe()
+  stream.dropInput()
+  response.end(text)
 }

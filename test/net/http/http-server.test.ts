@@ -91,6 +91,28 @@ t.test('headers that do not end are refused once, however much comes behind', as
   t.equal(response, 'HTTP/1.1 431 Request Header Fields Too Large\r\ncontent-length: 0\r\nconnection: close\r\n\r\n')
 })
 
+t.test('a client that is still sending can finish, and gets its response', async t => {
+  const server = await Server.open(t)
+  const rest = hugePage.slice(0, 16 << 20)
+  const announced = `content-length: ${rest.length}\r\n`
+  for (
+    const [start, status] of [
+      ['GET /health?', 431],
+      [request('POST /metrics', announced), 405],
+      [request('POST /api/v1/topics', announced), 404]
+    ] as const
+  ) {
+    const client = await server.connect(t)
+    t.error(await new Promise(resolve => client.write(start + rest, resolve)))
+    t.equal(statusOf(await everything(client)), status)
+  }
+
+  const strict = await Server.open(t, {}, hasty)
+  const client = await strict.connect(t)
+  client.write('GET / HTTP/9.9\r\n\r\n')
+  await t.resolves(strict.ended(1), 'but it cannot keep the connection')
+})
+
 t.test('a body that nobody wants does not keep its request from being answered', async t => {
   const server = await Server.open(t)
   t.equal(
