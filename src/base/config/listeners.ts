@@ -51,7 +51,10 @@ export interface ListenerEntry {
   readonly certificate_name?: 'subject' | 'cn'
   /** The claim of a token that is a local user name. Default: none, so the principal is `User:oauth:SUBJECT`. */
   readonly token_name?: string
-  /** `monitoring` limits HTTP to `/health`, `/metrics` and `/cluster/status`. Default: as `http.console` says. */
+  /**
+   * `monitoring` limits HTTP to `/health`, `/metrics` and `/cluster/status`. That is the default for an `http` listener
+   * with a `principal`; others follow `http.console`.
+   */
   readonly http?: 'all' | 'monitoring'
   /** IP addresses or networks whose connections must begin with a PROXY v2 header. */
   readonly proxies?: string | readonly string[]
@@ -249,13 +252,14 @@ function policyOf (
 
 /** A port that was opened to other machines for `/metrics` must not begin to let them delete topics over HTTP. */
 function httpOf (
-  { protocol, http }: Fields,
+  { protocol, principal, http }: Fields,
   login: ListenerConfig['login'],
   host: string,
   wanted: ListenerSettings['httpConsole']
 ): ListenerConfig['http'] {
   if (wanted === 'off' || protocol === 'jobs') return 'monitoring'
   if (http !== '') return http
+  if (protocol === 'http' && principal !== '') return 'monitoring'
   if (wanted === 'on' || login === 'required' || isLoopback(host)) return 'all'
   return login === 'expected' ? 'logged-in' : 'monitoring'
 }

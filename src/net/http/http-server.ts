@@ -64,8 +64,9 @@ const shortResponseBytes = 1024
 
 const noConsole = {
   status: 404,
-  detail: 'the console and the API are off on this listener; turn security on, or start the broker with ' +
-    '--http-console on if everyone who reaches the port may read and delete all data'
+  detail: 'the console and the API are off on this listener; turn security on, or, if everyone who reaches the port ' +
+    'may read and delete all data, start the broker with --http-console on; a listener with a principal may also ' +
+    'need http: all'
 }
 
 export class HttpServer {

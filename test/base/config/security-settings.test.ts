@@ -133,6 +133,7 @@ t.test('an error does not repeat the password in an address', async t => {
 
 t.test('other machines get the console only with a login, or if the settings say so', async t => {
   const open = { bind: '0.0.0.0:9093' }
+  const scraped = { protocol: 'http', principal: 'User:scraper' } as const
   for (
     const [entry, options, expected] of [
       [{}, {}, 'all'],
@@ -143,6 +144,9 @@ t.test('other machines get the console only with a login, or if the settings say
       [open, { ...on, securityMode: 'migrate' }, 'logged-in'],
       [{ ...open, auth: 'none' }, on, 'monitoring'],
       [{ ...open, principal: 'User:scraper' }, on, 'monitoring'],
+      [scraped, on, 'monitoring'],
+      [{ ...open, ...scraped }, { ...on, securityMode: 'migrate', httpConsole: 'on' }, 'monitoring'],
+      [{ ...scraped, http: 'all' }, on, 'all'],
       [{ http: 'monitoring' }, { httpConsole: 'on' }, 'monitoring'],
       [{ http: 'all' }, { httpConsole: 'off' }, 'monitoring']
     ] as const

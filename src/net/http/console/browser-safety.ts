@@ -52,5 +52,21 @@ export function hostProblem ({ host }: IncomingHttpHeaders, known: readonly stri
   }
 }
 
+const proxyHeaders = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip']
+
+/**
+ * Rejects a request that has come through a proxy, unless the operator has named one. A proxy that was set up for
+ * `/metrics` reaches a broker on loopback, and must not begin to let its clients delete topics after an upgrade.
+ * @param listed  the setting `http.hosts`
+ */
+export function proxyProblem (headers: IncomingHttpHeaders, listed: readonly string[]): Problem | undefined {
+  if (listed.length > 0 || !proxyHeaders.some(name => name in headers)) return undefined
+  return {
+    status: 403,
+    detail: 'without a login, the console is not served through a proxy; if all its clients may use it, ' +
+      "add the proxy's name to the broker's setting http.hosts"
+  }
+}
+
 const nameOf = (host: string): string | undefined =>
   /[@/\\?#]/.test(host) ? undefined : URL.parse(`http://${host}`)?.hostname

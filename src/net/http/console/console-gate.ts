@@ -9,7 +9,7 @@ import type { Delegation, LocalSocket } from '../../../security/delegation.ts'
 import type { MetadataCache } from '../../gateway/metadata-cache.ts'
 import type { HttpExchange } from '../connection-stream.ts'
 import { type Problem, respondWithProblem } from '../problem.ts'
-import { hostProblem, originProblem } from './browser-safety.ts'
+import { hostProblem, originProblem, proxyProblem } from './browser-safety.ts'
 import type { ConsoleLogins, Login } from './console-logins.ts'
 import { bodyBytesMax, Forwarder, tooLarge } from './forwarder.ts'
 
@@ -127,7 +127,8 @@ export class ConsoleGate {
   #hostProblem ({ request }: HttpExchange): Problem | undefined {
     const { metadata, hosts, broker } = this.#parts
     const advertised = metadata.cluster.brokers.flatMap(other => [other, ...other.listeners ?? []])
-    return hostProblem(request.headers, [...hosts, ...[broker, ...advertised].map(formatAddress)])
+    return hostProblem(request.headers, [...hosts, ...[broker, ...advertised].map(formatAddress)]) ??
+      proxyProblem(request.headers, hosts)
   }
 }
 
