@@ -103,10 +103,11 @@ export class ConsoleServer {
   }
 }
 
-/** Whether the request is a long poll or a stream. */
+/** Whether the request may be a long poll or a stream. A group's read has its wait in the body. */
 function mayWait (request: http.IncomingMessage): boolean {
   const url = URL.parse(request.url!, 'http://localhost')
-  return url !== null && (url.searchParams.has('wait') || /\/messages\/(tail|export)$/.test(url.pathname))
+  return url !== null &&
+    (url.searchParams.has('wait') || /\/(messages\/(tail|export)|groups\/[^/]+\/read)$/.test(url.pathname))
 }
 
 function refuse (response: http.ServerResponse, detail: string): void {

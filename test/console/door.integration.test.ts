@@ -161,7 +161,7 @@ t.test('a foreign origin or host reaches no route', async t => {
   for (const host of ['localhost:18080', '[::1]:9092', 'ringmq-0:9092', 'mq.example.com', 'console.example.com:8443']) {
     for (const scheme of ['http', 'https']) t.equal(await status({ host, origin: `${scheme}://${host}` }), 200, host)
   }
-  t.equal(await status({ origin: 'https://console.example.com:8443' }), 200)
+  t.equal(await status({ origin: 'https://console.example.com:8443', 'x-forwarded-for': '192.0.2.1' }), 200)
   t.equal((await send(address, '/health', { headers: { host: 'evil.example', origin: 'null' } })).status, 200)
 })
 
@@ -194,6 +194,7 @@ t.test('waiting requests leave room for others', async t => {
   const { address } = await openDoor(t)
   const polls = await Promise.all(Array.from({ length: 128 }, async () => await open(address, '/api/silent?wait=1s')))
   t.match(await send(address, '/api/silent?wait=1s'), { status: 429, json: { detail: /128 long polls/ } })
+  t.equal((await send(address, '/api/v1/groups/g/read', { method: 'POST', body: { wait: '1s' } })).status, 429)
   t.equal((await send(address, '/api/echo')).status, 200)
   for (const poll of polls) poll.destroy()
   await until(async () => (await send(address, '/api/echo?wait=0')).status === 200)

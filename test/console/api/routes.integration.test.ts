@@ -6,7 +6,7 @@ import { RingMQ } from '../../../src/client/index.ts'
 import { segmentOf } from '../../../src/console/api/schemas/endpoint.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
 import { until } from '../../until.ts'
-import { open } from '../door-kit.ts'
+import { open, send } from '../door-kit.ts'
 import { apiOf, okOf } from './kit.ts'
 
 const dataDir = await temporaryFolder(t)
@@ -38,6 +38,12 @@ t.test('GET creates nothing', async t => {
   ]
   for (const path of absent) t.equal((await api(`GET /${path}`)).status, 404, path)
   t.same(await cluster.topics(null), [])
+})
+
+t.test('a proxy that the settings do not name gets only the pages for monitoring', async t => {
+  const headers = { 'x-forwarded-for': '192.0.2.1' }
+  t.match((await api('POST /topics', { name: 'a' }, { headers })).json, { status: 403, detail: /http\.hosts/ })
+  t.equal((await send(broker.address, '/metrics', { headers })).status, 200)
 })
 
 t.test('curl gets what it means, or the reason', async t => {
@@ -139,6 +145,20 @@ t.test('tails and long polls get new messages, and CSV cells are no formulas', a
   stream.destroy()
   t.notMatch(events, 'other')
   t.match((await api('GET /topics/live/messages/export?format=csv')).text, ',"b",text,"\'=1+""1""",text,')
+})
+
+t.test("tails and long polls do not wait on the connection of their caller's other requests", async t => {
+  await ok('POST /topics', { name: 'quiet', partitions: 1 })
+  const connections = async (): Promise<any[]> => (await ok('GET /connections?search=ringmq-console')).items
+  const before = new Set((await connections()).map(({ id }) => id))
+  const added = async () => (await connections()).filter(({ id }) => !before.has(id))
+  const stream = await open(broker.address, '/api/v1/topics/quiet/messages/tail')
+  const poll = ok('GET /topics/quiet/messages?wait=60s')
+  await until(async () => (await added()).filter(({ requestsInFlight }) => requestsInFlight > 0).length === 2)
+  await ok('POST /topics/quiet/messages', 'news')
+  t.same(values(await poll), ['news'])
+  stream.on('error', () => {}).destroy()
+  await until(async () => (await added()).length === 0, 'their connections end with them')
 })
 
 t.test('a group reads, commits and resets, whatever its name', async t => {

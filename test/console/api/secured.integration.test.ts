@@ -2,12 +2,14 @@
 import t from 'tap'
 import { openSecuredCluster, securityFolder } from '../../security/kit.ts'
 import { until } from '../../until.ts'
+import { open } from '../door-kit.ts'
 import { apiOf, okOf } from './kit.ts'
 
 const folder = await securityFolder(t)
 const brokers = await openSecuredCluster(t, folder, { httpConsole: 'auto' })
 const { address } = brokers.running.get(0)!
-const api = apiOf(address, { ca: folder.ca, auth: `admin:${folder.adminPassword}` })
+const admin = { ca: folder.ca, auth: `admin:${folder.adminPassword}` }
+const api = apiOf(address, admin)
 const ok = okOf(api)
 
 t.test('a user gets what the ACLs allow, and learns which right is missing', async t => {
@@ -55,4 +57,6 @@ t.test('partitions move, and a broker that is down leaves lists that say so', as
   t.match(await ok('GET /topics'), { total: 2, incomplete: [{ detail: /secret\/\d.* no leader/ }] })
   t.match(await ok('GET /topics/secret/messages'), { done: false, incomplete: [{ code: 'LEADER_NOT_AVAILABLE' }] })
   t.equal((await api('GET /topics/secret/messages/export')).status, 503)
+  const tail = await open(address, '/api/v1/topics/secret/messages/tail', admin)
+  t.equal(tail.destroy().statusCode, 503, 'a tail does not leave out a partition')
 })

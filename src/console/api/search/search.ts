@@ -5,7 +5,7 @@ import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { fetchPartition } from '../../../client/cluster/wire.ts'
 import { BrokerError, checkTopic, isDenial, lookupFailure } from '../../../client/errors/broker-error.ts'
-import { endOf, readBatches } from '../../../client/reader/topic-reader.ts'
+import { endOf } from '../../../client/reader/topic-reader.ts'
 import type { Door } from '../../door.ts'
 import { sizeOf } from '../bytes.ts'
 import { invalid } from '../problem.ts'
@@ -13,6 +13,7 @@ import type { SearchResult } from '../schemas/messages.ts'
 import { logEnd, logStart, offsetsAt } from '../survey/partitions.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { requirePartitions, Survey, topicOf } from '../survey/survey.ts'
+import { arrivals } from './arrivals.ts'
 import { formatCursor, parseCursor, type Positions } from './cursor.ts'
 import { type FilterQuery, filterOf } from './filter.ts'
 import { damageText, type Found } from './matches.ts'
@@ -206,10 +207,9 @@ export async function searchOrWait (
     const page = await search.page(limit)
     const { positions } = search
     if (!canWait || page.items.length > 0 || !page.done || waiting.aborted) return { page, positions }
-    const ends = Array.from(positions, ([partition, offset]) => ({ partition, offset, end: Infinity }))
-    const arrivals = readBatches(door.cluster, name, ends, waiting, query)
-    const { done } = await arrivals.next()
-    await arrivals.return(undefined)
+    const batches = arrivals(door.cluster, name, positions, waiting, query)
+    const { done } = await batches.next()
+    await batches.return(undefined)
     if (done === true) return { page, positions }
     cursor = positions
   }

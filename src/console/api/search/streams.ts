@@ -1,12 +1,15 @@
 /** The responses that go on while the client reads them: tails and exports. */
 import { systemClock } from '../../../base/clock.ts'
-import { readBatches } from '../../../client/reader/topic-reader.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { sleep } from '../../../client/timers.ts'
 import type { Door } from '../../door.ts'
 import { attachment, type Showing } from '../bytes.ts'
 import { problemOf, Refusal } from '../problem.ts'
 import type { Bytes } from '../schemas/common.ts'
 import type { Message } from '../schemas/messages.ts'
+import { requirePartitions } from '../survey/survey.ts'
+import { arrivals } from './arrivals.ts'
 import { formatCursor } from './cursor.ts'
 import { filterOf } from './filter.ts'
 import { damageText, searchBatches, showMessage } from './matches.ts'
@@ -48,6 +51,13 @@ type TailQuery = SearchQuery & Showing & { readonly rate?: number | undefined }
 export async function tail (door: Door, topic: string, query: TailQuery): Promise<Response> {
   const from = query.from ?? (query.since === undefined ? 'latest' : undefined)
   const search = await Search.open(door, topic, { ...query, from })
+  const { positions } = search
+  // A stream that began without a partition would never show its messages.
+  const missing = requirePartitions(search.topic, query.partition).find(partition => !positions.has(partition))
+  if (missing !== undefined) {
+    const detail = `partition ${missing} of ${topic} has no reachable leader; retry, or choose other partitions`
+    throw new BrokerError(ErrorCode.LEADER_NOT_AVAILABLE, detail)
+  }
   return new Response(streamOf(tailEvents(door, search, query), ': still open\n\n'), {
     // The last header keeps nginx from collecting the events.
     headers: { 'content-type': 'text/event-stream', 'cache-control': 'no-store', 'x-accel-buffering': 'no' }
@@ -72,8 +82,7 @@ async function* tailEvents (
 
   /** Ends when the rate is exceeded. */
   async function* follow (): AsyncGenerator<string, void> {
-    const ranges = Array.from(positions, ([partition, offset]) => ({ partition, offset, end: Infinity }))
-    for await (const fetched of readBatches(cluster, topic.name, ranges, signal, options)) {
+    for await (const fetched of arrivals(cluster, topic.name, positions, signal, options)) {
       const { partition } = fetched
       let text = ''
       const batches = searchBatches(fetched, filter, batch => {
