@@ -12,6 +12,7 @@ import { openBroker, temporaryFolder } from '../broker/kit.ts'
 import { startRingmq } from '../cli/kit.ts'
 import { freePort } from '../ports.ts'
 import { openSecuredBroker, openSecuredCluster, securityFolder } from '../security/kit.ts'
+import { TokenIssuer } from '../security/token-issuer.ts'
 import { until } from '../until.ts'
 import { hasEnded, open, type Reply, send, type Sending } from './door-kit.ts'
 
@@ -20,7 +21,12 @@ const cookieOf = ({ headers }: Reply): { cookie: string } => ({ cookie: headers[
 t.test('a secured cluster', async t => {
   const folder = await securityFolder(t)
   const { ca } = folder
-  const brokers = await openSecuredCluster(t, folder, { httpConsole: 'auto', logDir: await temporaryFolder(t) })
+  const issuer = await TokenIssuer.start(t, folder)
+  const brokers = await openSecuredCluster(t, folder, {
+    httpConsole: 'auto',
+    logDir: await temporaryFolder(t),
+    ...issuer.brokerOptions()
+  })
   const [{ address }, other] = [brokers.running.get(0)!, brokers.running.get(1)!]
   const api = async (path: string, sending?: Sending) => await send(address, `/api/v1${path}`, { ca, ...sending })
   const asAdmin = async (path: string, sending?: Sending) =>
@@ -39,7 +45,11 @@ t.test('a secured cluster', async t => {
   await asAdmin('/acls', { method: 'POST', body: { acls: [acl, { ...acl, principal: 'User:bob' }] } })
 
   await t.test('asks for a login, in the way that suits the client', async t => {
-    t.match(await api('/me'), { status: 401, headers: { 'www-authenticate': /Basic/ }, json: { logins: ['password'] } })
+    t.match(await api('/me'), {
+      status: 401,
+      headers: { 'www-authenticate': /Basic/ },
+      json: { logins: ['password', 'token'] }
+    })
     t.notOk((await api('/me', { headers: { 'x-requested-with': 'fetch' } })).headers['www-authenticate'])
     t.equal((await api('/me', { auth: 'admin:wrong' })).status, 401)
     t.match(await logIn('admin', 'wrong'), { status: 401, headers: { 'set-cookie': undefined } })
@@ -93,6 +103,33 @@ t.test('a secured cluster', async t => {
       await ended
       await until(async () => (await api('/me', { headers })).status === 401)
     }
+  })
+
+  await t.test("acts as a token's subject, in a header or through the form, until the token expires", async t => {
+    await asAdmin('/acls', { method: 'POST', body: { acls: [{ ...acl, principal: 'User:oauth:app' }] } })
+    const bearer = (token: string): Sending => ({ headers: { authorization: `Bearer ${token}` } })
+    const form = async (token: string) => await api('/login', { method: 'POST', body: { token } })
+    const token = await issuer.token('app')
+    const read = async (sending: Sending) => await api('/topics/orders/messages', sending)
+    await until(async () => (await read(bearer(token))).json.incomplete?.length === 0)
+    const login = await form(token)
+    t.ok(Number(/Max-Age=(\d+)/.exec(login.headers['set-cookie']![0]!)![1]) <= 3600)
+    for (const sending of [bearer(token), { headers: cookieOf(login) }]) {
+      t.match((await api('/me', sending)).json, { principal: 'User:oauth:app', mechanism: 'OAUTHBEARER' })
+      t.equal((await api('/topics/orders/messages', { ...sending, method: 'POST', body: 'x' })).status, 403)
+    }
+    t.equal((await read(bearer(await issuer.token('alice')))).status, 403, 'a subject is not the user of that name')
+    const foreign = await issuer.token('app', { aud: 'other' })
+    t.same([(await read(bearer(foreign))).status, (await form(foreign)).status], [401, 401])
+
+    let lifetimeS = 0.5
+    await until(async () => {
+      const brief = await issuer.token('app', { exp: Date.now() / 1000 + (lifetimeS *= 2) })
+      const stream = await open(address, '/api/v1/topics/orders/messages/tail', { ca, ...bearer(brief) })
+      await text(stream).catch(() => {})
+      t.equal((await read(bearer(brief))).status, 401, 'the stream has ended with its token')
+      return stream.statusCode === 200
+    })
   })
 
   await t.test("lists and closes another broker's connections", async t => {
