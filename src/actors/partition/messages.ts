@@ -109,6 +109,8 @@ export interface ListOffset extends Request {
   readonly leaderEpoch: number
   /** See {@link Fetch.committedOnly}. */
   readonly committedOnly?: boolean
+  /** Excludes trailing hidden batches, such as waiting delayed messages, from the end. Older brokers ignore it. */
+  readonly visibleOnly?: boolean
 }
 
 export interface ListedOffset extends Reply {

@@ -52,9 +52,11 @@ export class Reads {
    * cannot see, such as those of elections and compactions. Otherwise the stream processor Faust would hang, because it
    * restores a table by waiting for a record just below the end offset.
    */
-  #reportedEnd (end: Offset): Offset {
+  #reportedEnd (end: Offset, visibleOnly = false): Offset {
     const { log } = this.#replica
-    return log.config.isCompacted ? Math.max(log.visibleEnd(end), Math.min(this.#start, end)) as Offset : end
+    return visibleOnly || log.config.isCompacted
+      ? Math.max(log.visibleEnd(end), Math.min(this.#start, end)) as Offset
+      : end
   }
 
   /**
@@ -188,7 +190,8 @@ export class Reads {
     return end.term < lastFetchedEpoch || end.endOffset < offset ? { epoch: end.term, endOffset: end.endOffset } : null
   }
 
-  listOffset ({ replyTo, correlation, timestamp, leaderEpoch, committedOnly }: ListOffset, out: Outbox): void {
+  listOffset (request: ListOffset, out: Outbox): void {
+    const { replyTo, correlation, timestamp, leaderEpoch, committedOnly, visibleOnly } = request
     const { log, term, highWatermark, established } = this.#replica
     const respond = (errorCode: number, offset: number, plan: TimestampPlan | null = null): void => {
       const epoch = offset >= 0 ? Math.max(0, offset < log.logEndOffset ? log.termAt(offset as Offset) ?? 0 : term) : -1
@@ -214,7 +217,7 @@ export class Reads {
     // A new leader's high watermark may be lower than one that its predecessor reported, so the requested offset may
     // lie above it.
     if (!established) return respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
-    const reportedEnd = this.#reportedEnd(highWatermark)
+    const reportedEnd = this.#reportedEnd(highWatermark, visibleOnly)
     const end = committedOnly === true ? this.#lastStableOffset(reportedEnd) : reportedEnd
     if (timestamp === offsetQuery.latest) return respond(ErrorCode.NONE, end)
     respond(ErrorCode.NONE, -1, log.timestampPlan(timestamp === offsetQuery.maxTimestamp ? Infinity : timestamp, end))

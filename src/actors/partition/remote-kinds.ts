@@ -13,7 +13,8 @@ export const remoteOffsetKinds: RemoteKinds = new Map([
     remoteKind<ListOffset>({
       timestamp: integerOf(offsetQuery.earliest, offsetQuery.latest),
       leaderEpoch: integerOf(-1),
-      committedOnly: optional(isBoolean)
+      committedOnly: optional(isBoolean),
+      visibleOnly: optional(isBoolean)
     }, 'listed-offset')
   ],
   [

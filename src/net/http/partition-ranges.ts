@@ -73,7 +73,8 @@ async function askLeaders (
   timestamp: number
 ): Promise<Offsets | undefined> {
   const offsets: Offsets = new Map()
-  const query = { kind: 'list-offset', timestamp, leaderEpoch: -1 } as const
+  // A consumer cannot read waiting delayed messages, so at the end of a partition they must not count as its lag.
+  const query = { kind: 'list-offset', timestamp, leaderEpoch: -1, visibleOnly: true } as const
   const expired = await Promise.all(partitions.map(async partition => {
     const leader = leaderOf(gateway.metadata, partition.topic, partition.index)
     if (leader === undefined) return false

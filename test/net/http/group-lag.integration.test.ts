@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { groupsTopic } from '../../../src/base/domain/internal-topics.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { GroupAdmin } from '../../../src/client/admin/group-admin.ts'
-import type { Broker } from '../../../src/index.ts'
+import { type Broker, RingMQ } from '../../../src/index.ts'
 import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
 import { joinGroup } from '../../../src/protocol/apis/join-group.ts'
 import { syncGroup } from '../../../src/protocol/apis/sync-group.ts'
@@ -110,6 +110,20 @@ t.test('a group that reads all topics has a sum, though there is nothing to read
     '{consumergroup="billing",topic="orders",partition="0"} 0'
   ])
   t.same(await samples(broker, 'ringmq_consumergroup_lag_sum'), ['{consumergroup="billing"} 0'])
+})
+
+t.test('delayed messages that wait after the last readable one are no lag', async t => {
+  const broker = await openBroker(t)
+  const [client, admin] = [await openClient(t, broker), adminOf(t, broker)]
+  await createTopic(client, 'orders')
+  await append(client, 'orders', 0, batchOf(['a', 'b']))
+  await using sdk = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
+  for (const value of ['c', 'd', 'e']) await sdk.producer().send({ topic: 'orders', value, delay: '1h' })
+  await admin.commit('behind', [{ topic: 'orders', partition: 0, offset: 1 }])
+  await admin.commit('current', [{ topic: 'orders', partition: 0, offset: 2 }])
+  const sums = async (): Promise<string[]> => (await samples(broker, 'ringmq_consumergroup_lag_sum')).sort()
+  await until(async () => (await sums()).length === 2)
+  t.same(await sums(), ['{consumergroup="behind"} 1', '{consumergroup="current"} 0'])
 })
 
 t.test('groups beyond the limit are left out and counted', async t => {
