@@ -31,6 +31,8 @@ export class MetadataCache {
   currentAtMs = -Infinity
   /** False until the controller has sent the first image. Until then, a topic missing from the cache may exist. */
   ready = false
+  /** False until an active controller has been known. Until then, the metadata is that from before the restart. */
+  hasSeenController = false
   /** Is replaced at every change, so that values derived from the metadata can be cached. */
   revision: object = {}
 
@@ -106,6 +108,7 @@ export class MetadataCache {
   #setCluster (cluster: ClusterImage): void {
     if (!this.ready) this.#firstLevel = cluster.featureLevel
     this.#cluster = cluster
+    this.hasSeenController ||= cluster.controller !== noNode
     this.#brokers.clear()
     for (const broker of cluster.brokers) this.#brokers.set(broker.nodeId, broker)
     this.#live = cluster.brokers.filter(({ fenced }) => !fenced).sort((a, b) => a.nodeId - b.nodeId)

@@ -37,16 +37,17 @@ export function healthOf (facts: HealthFacts): Health {
 }
 
 /**
- * A broker is ready once it has caught up, so that a rolling restart may stop the next one. A full disk or a lost
- * majority leaves it ready: a load balancer would otherwise drop all brokers, and the console with them, just when an
- * operator needs one.
+ * A broker is ready once it has caught up, so that a rolling restart may stop the next one. It must have heard from
+ * a controller, because the others cannot reach a replaced pod while DNS still has its old address. A lost majority or
+ * a full disk does not by itself end readiness: a load balancer would otherwise drop all brokers, and the console with
+ * them, just when an operator needs one.
  */
 export function readinessOf (
   { node, metadata, admitsUsers }: Pick<HealthFacts, 'node' | 'metadata' | 'admitsUsers'>
 ): Health {
   const { cluster } = metadata
   const behind = replicasBehind(cluster, metadata.topics())
-  const isMember = metadata.ready && admitsUsers && metadata.broker(cluster.self)?.fenced === false
+  const isMember = metadata.hasSeenController && admitsUsers && metadata.broker(cluster.self)?.fenced === false
   const healthy = isMember && behind === 0
   const waiting = isMember ? {} : { waitsFor: 'controller' }
   return { healthy, text: { status: healthy ? 'ready' : 'catching-up', node, replicasBehind: behind, ...waiting } }

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { noNode } from '../../../src/actors/controller/messages.ts'
 import { healthOf, type HealthFacts, readinessOf } from '../../../src/net/http/health.ts'
 import { MetadataCache } from '../../../src/net/gateway/metadata-cache.ts'
 import { brokerImage, clusterImage } from '../network-kit.ts'
@@ -59,4 +60,14 @@ t.test('a broker is ready when it has caught up with every leader', async t => {
   t.match(readiness({}, { fenced: [1] }), { healthy: false, text: { waitsFor: 'controller' } })
   t.notOk(readiness({}, { admitsUsers: false }).healthy)
   t.notOk(readinessOf({ node: 'a', metadata: new MetadataCache(), admitsUsers: true }).healthy)
+})
+
+t.test('a restarted broker is not ready before it hears from a controller, but stays ready without one', async t => {
+  const cache = metadata(noNode)
+  const readiness = () => readinessOf({ node: 'a', metadata: cache, admitsUsers: true })
+  t.match(readiness(), { healthy: false, text: { waitsFor: 'controller' } })
+  for (const controller of [1, noNode]) {
+    cache.replace([], metadata(controller).cluster)
+    t.ok(readiness().healthy)
+  }
 })
