@@ -1,4 +1,4 @@
-# Three brokers on one machine, without security, for development. In the root of the repository:
+# Three brokers on one machine, without security, for development. With Docker 25 or newer, in the repository's root:
 #
 #   npm pack && docker compose --file deploy/compose/compose.yaml up --build --wait
 #

@@ -37,6 +37,7 @@ t.test('the chart', needs('helm'), async t => {
   const pod = await podOf('replicas=3')
   t.strictSame(await podOf('replicas=4'), pod, 'an added broker restarts no other')
   t.notSame(await podOf('config.threads=4'), pod, 'a changed setting restarts them')
+  t.notSame(await podOf('replicas=1'), pod, 'so does a changed replication factor')
   await t.rejects(render('outside.addresses={a:1}'), /one HOST:PORT for each of the 3 brokers/)
   await t.rejects(render('outside.addresses={a:1,b:1,c:1},security.mode=off'), /needs security.mode on/)
   await t.rejects(render('security.mode=yes'), /must be on, migrate or off/)

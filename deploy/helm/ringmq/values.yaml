@@ -1,4 +1,6 @@
-# The number of brokers. After raising it, run `ringmq cluster add`. Before lowering it, drain the last broker.
+# The number of brokers: 1, or at least 3. Change it here, because `kubectl scale` gives a new pod no settings. After
+# raising it, run `ringmq cluster add`. Lower it by one at a time: drain the last broker before, and remove it after.
+# Upgrade only while all pods are ready, because Kubernetes restarts the last pod even if an earlier one is down.
 replicas: 3
 
 # Build the image from the repository's Dockerfile, and push it to a registry of your own.
@@ -19,7 +21,8 @@ security:
 # The listener for clients outside Kubernetes. Each broker gets its own Service, because clients connect to the broker
 # that leads a partition.
 outside:
-  # HOST:PORT at which clients reach each broker, in the order of the pods. Empty: no such listener.
+  # HOST:PORT at which clients reach each broker, in the order of the pods. Empty: no such listener. A change of
+  # the first restarts all brokers. After changing only another one, delete its pod.
   addresses: []
   # LoadBalancer or NodePort. With NodePort, each PORT is a node port.
   type: LoadBalancer
@@ -37,6 +40,7 @@ config:
 # Secrets that `config` refers to, such as those of webhooks. Each appears in /etc/ringmq/secrets/NAME.
 secrets: []
 
+# Kubernetes rejects later changes to these. To enlarge a volume, edit its PersistentVolumeClaim.
 storage:
   size: 50Gi
   # Empty: the cluster's default class.

@@ -10,16 +10,14 @@ spec:
   serviceName: {{ $name }}-brokers
   # The founders create the cluster only once all of them are up. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
-  # A broker that has just started may still go by the metadata from before its restart.
-  minReadySeconds: 15
   selector:
     matchLabels: {{- include "ringmq.selector" . | nindent 6 }}
   template:
     metadata:
       labels: {{- include "ringmq.labels" . | nindent 8 }}
       annotations:
-        # A changed setting restarts the brokers. An added broker does not.
-        ringmq/settings: {{ list .Values.config $mode .Values.clusterDomain (first .Values.outside.addresses) | toJson | sha256sum | quote }}
+        # A changed setting restarts the brokers. An added one does not, unless it raises the replication factor.
+        ringmq/settings: {{ list .Values.config $mode (min 3 (int .Values.replicas)) .Values.clusterDomain (first .Values.outside.addresses) | toJson | sha256sum | quote }}
         {{- if .Values.metrics.enabled }}
         prometheus.io/scrape: "true"
         prometheus.io/port: "9100"
@@ -92,6 +90,9 @@ spec:
             httpGet: { path: /ready, port: kafka }
             periodSeconds: 3
             timeoutSeconds: 3
+            # A broker that has just started may briefly go by the metadata from before its restart. minReadySeconds is
+            # no substitute: evictions ignore it, and so do the updates of Parallel pods in many versions of Kubernetes.
+            successThreshold: 5
           resources: {{ toJson .Values.resources }}
           securityContext:
             allowPrivilegeEscalation: false
