@@ -94,14 +94,13 @@ groups:
       - alert: RingMQGroupLagRising
         expr: max by (job, consumergroup) (ringmq_consumergroup_lag_sum) > max by (job, consumergroup)
           (ringmq_consumergroup_lag_sum offset 5m) and max by (job, consumergroup) (ringmq_consumergroup_lag_seconds) >
-          60 and (max by (job, consumergroup) (ringmq_consumergroup_members) > 0 or max by (job, consumergroup)
-          (ringmq_consumergroup_committed_rate) > 0)
+          60 and max by (job, consumergroup) (ringmq_consumergroup_idle_seconds) < 86400
         for: 15m
         labels:
           severity: warning
         annotations:
-          summary: The lag of an active consumer group keeps rising, and exceeds 60 s
-          description: The consumers are stuck or too slow. Check their logs, or add consumers and partitions.
+          summary: The lag of a consumer group that was active within 24 h keeps rising, and exceeds 60 s
+          description: The consumers are gone, stuck or too slow. Check them, or add more. Delete a group that is not needed.
       - alert: RingMQJobsWaiting
         expr: max by (job, tube) (ringmq_tube_oldest_ready_seconds > 300 and ringmq_tube_paused == 0)
         labels:

@@ -14,6 +14,7 @@ const own: readonly Exported[] = [
     'consumergroup',
     "Estimated age of a group's oldest unread message"
   ],
+  ['idleSeconds.group', 'consumergroup_idle_seconds', 'consumergroup', 'Time since a group had a member or a commit'],
   ['group.messagesOut', 'consumergroup_committed_rate', 'consumergroup', 'Messages per second that a group commits']
 ]
 

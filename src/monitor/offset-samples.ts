@@ -5,6 +5,7 @@ import type { Sample } from './sample.ts'
 export interface GroupOffsets {
   readonly groupId: string
   readonly members: number
+  readonly idleMs: number
   readonly topics: ReadonlyArray<{
     readonly topic: string
     /** `lag` and `end` are undefined if the partition's leader did not respond. */
@@ -21,6 +22,7 @@ export interface GroupOffsets {
 
 interface GroupReading {
   readonly members: number
+  readonly idleMs: number
   readonly lag: number
   readonly lagSeconds: number
   /** The change of the lag within the step of {@link GroupWatch}. */
@@ -62,7 +64,7 @@ export class GroupWatch {
     while (lags.length > 1 && nowMs - lags[1]!.atMs >= this.#stepMs) lags.shift()
     const earlier = lags.length > 0 && nowMs - lags[0]!.atMs >= this.#stepMs ? lags[0]!.byGroup : undefined
     const readings = new Map<string, GroupReading>()
-    for (const { groupId, members, topics } of groups) {
+    for (const { groupId, members, idleMs, topics } of groups) {
       const committed = new Map<string, readonly [number, number]>()
       let [lag, ageMs] = [0, 0]
       for (const { topic, partitions } of topics) {
@@ -74,7 +76,8 @@ export class GroupWatch {
         await pause()
       }
       const growth = lag - (earlier?.get(groupId) ?? NaN)
-      readings.set(groupId, { members, lag, lagSeconds: Number.isNaN(lag) ? NaN : ageMs / 1000, growth, committed })
+      const lagSeconds = Number.isNaN(lag) ? NaN : ageMs / 1000
+      readings.set(groupId, { members, idleMs, lag, lagSeconds, growth, committed })
     }
     if (nowMs - (lags.at(-1)?.atMs ?? -Infinity) >= this.#stepMs / lagsPerStep) {
       lags.push({ atMs: nowMs, byGroup: new Map(readings.entries().map(([groupId, { lag }]) => [groupId, lag])) })
@@ -129,8 +132,9 @@ function sampleGroups (
 ): void {
   sample.measured('group.lag')
   let total = 0
-  for (const [group, { members, lag, lagSeconds, growth, committed }] of after) {
+  for (const [group, { members, idleMs, lag, lagSeconds, growth, committed }] of after) {
     sample.set('group.members', members, group)
+    sample.set('idleSeconds.group', idleMs / 1000, group)
     sample.set('group.lag', lag, group)
     sample.set('group.lagSeconds', lagSeconds, group)
     // A group without lag is not falling behind, whatever its earlier lag was.

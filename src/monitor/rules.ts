@@ -34,10 +34,11 @@ export const lagStepMs = ({ alertsLagForMs }: MonitorConfig): number => Math.cei
 
 export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Rule>> {
   const { alertsForMs: forMs, alertsBrokerForMs, alertsDiskPercent, alertsSkewRate, alertsFailedLogins } = config
-  const [late, overdue, lagAge, jobWait, certificate] = [
+  const [late, overdue, lagAge, abandoned, jobWait, certificate] = [
     config.alertsLateMs / 1000,
     config.alertsOverdueMs / 1000,
     config.alertsLagAgeMs / 1000,
+    config.alertsAbandonedAfterMs / 1000,
     config.alertsJobWaitMs / 1000,
     config.alertsCertificateMs / 1000
   ]
@@ -158,24 +159,18 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'warning',
       resource: 'group',
       reporter: 'leader',
-      condition: `The lag of ${config.alertsLagWithoutMembers ? 'a' : 'an active'} consumer group keeps rising, ` +
+      condition: `The lag of a consumer group that was active within ${span(abandoned)} keeps rising, ` +
         `and exceeds ${span(lagAge)}`,
-      remedy: 'The consumers are stuck or too slow. Check their logs, or add consumers and partitions.',
+      remedy: 'The consumers are gone, stuck or too slow. Check them, or add more. Delete a group that is not needed.',
       forMs: config.alertsLagForMs,
       promql: `${ofGroup('lag_sum')} > ${ofGroup(`lag_sum offset ${lagStep}`)} ` +
-        `and ${ofGroup('lag_seconds')} > ${lagAge}` +
-        (config.alertsLagWithoutMembers
-          ? ''
-          : ` and (${ofGroup('members')} > 0 or ${ofGroup('committed_rate')} > 0)`),
+        `and ${ofGroup('lag_seconds')} > ${lagAge} and ${ofGroup('idle_seconds')} < ${abandoned}`,
       check: sample =>
         select(
           sample,
           'group.lag',
           group => sample.get('lagGrowth.group', group),
-          group =>
-            sample.get('group.lagSeconds', group) > lagAge &&
-            (config.alertsLagWithoutMembers || sample.get('group.members', group) > 0 ||
-              sample.get('group.messagesOut', group) > 0)
+          group => sample.get('group.lagSeconds', group) > lagAge && sample.get('idleSeconds.group', group) < abandoned
         ),
       summary: (group, lag) => `Group ${group} is ${counted(lag, 'message')} behind, and its lag keeps rising`
     },

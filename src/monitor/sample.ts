@@ -8,6 +8,7 @@ type RuleInput =
   'busiestRate.topic' |
   'deadLetters.topic' |
   'lagGrowth.group' |
+  'idleSeconds.group' |
   'isPaused.tube' |
   'hasNoController' |
   'offline' |

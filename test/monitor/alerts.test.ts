@@ -52,8 +52,11 @@ t.test('a new controller sends a firing alert once, then hourly, and resolves it
 })
 
 t.test('lag', async t => {
-  /** The producer writes 1000 messages a minute, and `burst` more at minute 20. */
-  const alertsOf = async (members: number, committedAt: (minute: number) => number, burst = 0): Promise<string[]> => {
+  /**
+   * The producer writes 1000 messages a minute, and `burst` more at minute 20.
+   * @param leftAt  the minute from which the group has had no member and no commit
+   */
+  const alertsOf = async (leftAt: number, committedAt: (minute: number) => number, burst = 0): Promise<string[]> => {
     const [evaluate, watch, sent] = [evaluating(), new GroupWatch(lagStepMs(config)), [] as string[]]
     let before: Offsets | undefined
     for (const minute of minutes(60, 0.5)) {
@@ -61,25 +64,27 @@ t.test('lag', async t => {
       const committed = Math.max(0, Math.min(end, committedAt(minute)))
       const topics = [{ topic: 'a', partitions: [{ index: 0, committed, end, lag: end - committed }] }]
       const monotonicMs = minute * minuteMs
-      const groups = await watch.read([{ groupId: 'g', members, topics }], monotonicMs, () => undefined)
+      const activity = { members: Number(minute < leftAt), idleMs: Math.max(0, minute - leftAt) * minuteMs }
+      const groups = await watch.read([{ groupId: 'g', ...activity, topics }], monotonicMs, () => undefined)
       const sample = new Sample()
       sampleOffsets(sample, before, before = { monotonicMs, groups, orderedEnds: new Map() })
       sent.push(...evaluate(minute, sample))
     }
     return sent
   }
-  t.same(await alertsOf(1, minute => 1000 * minute - 3000), [], 'a steady lag')
+  t.same(await alertsOf(Infinity, minute => 1000 * minute - 3000), [], 'a steady lag')
   t.same(
-    await alertsOf(1, minute => 1000 * minute + 2000 * Math.max(0, minute - 20), 100_000),
+    await alertsOf(Infinity, minute => 1000 * minute + 2000 * Math.max(0, minute - 20), 100_000),
     [],
     'a burst that drains'
   )
-  t.same(await alertsOf(0, () => 0), [], 'an abandoned group')
-  t.same(await alertsOf(1, minute => minute < 40 ? 0 : Infinity), [
+  t.same(await alertsOf(-24 * 60, () => 0), [], 'an abandoned group')
+  t.same(await alertsOf(Infinity, minute => minute < 40 ? 0 : Infinity), [
     '20 GroupLagRising firing',
     '40 GroupLagRising resolved'
   ])
-  t.same(await alertsOf(0, minute => 500 * minute), ['20 GroupLagRising firing'], 'a slow reader that joins no group')
+  t.same(await alertsOf(Infinity, minute => 500 * minute), ['20 GroupLagRising firing'], 'a slow consumer')
+  t.same(await alertsOf(0, () => 0), ['20 GroupLagRising firing'], 'all consumers have died')
 })
 
 const alert: Alert = {

@@ -16,7 +16,7 @@ t.test('three brokers', async t => {
     ...receiver.options,
     monitorIntervalMs: 250,
     alertsBrokerForMs: 0,
-    brokerSessionMs: 2000,
+    brokerSessionMs: 4000,
     replicaLagMsMax: 1000,
     httpConsole: 'auto'
   })
@@ -35,11 +35,11 @@ t.test('three brokers', async t => {
   const get = async (path: string): Promise<any> => (await send(address, `/api/v1/${path}`)).json
 
   const sizes = 'history?series=topic.logBytes&key=copied&range=now'
-  await until(async () =>
-    (await get(`${sizes}&byBroker=true`)).series.filter(({ values }: any) => values[0]).length === 3
-  )
-  const [{ values: [own] }] = (await get(`${sizes}&byBroker=true`)).series
-  t.ok((await get(sizes)).series[0].values[0] > 2 * own, 'sizes are summed over the brokers')
+  await until(async () => {
+    const each = (await get(`${sizes}&byBroker=true`)).series?.map(({ values }: any) => values[0])
+    return each?.length === 3 && each.every(Boolean) &&
+      (await get(sizes)).series?.[0]?.values[0] > 2 * Math.max(...each)
+  }, 'sizes are summed over the brokers')
   const { times, series: [cpu] } = await get('history?series=broker.cpu')
   t.same([times.length, cpu.values.length, times[1] - times[0], cpu.unit], [360, 360, 250, 'ratio'])
   t.type(cpu.values.findLast(Boolean), 'number')
@@ -54,11 +54,20 @@ t.test('three brokers', async t => {
     'b2 null'
   ])
 
+  const ids = new Map((await brokers.status(other)).brokers.map(({ name, nodeId }) => [name, nodeId]))
+  const memoryOf = async (index: number): Promise<any> =>
+    await get(`history?series=broker.memory&broker=${ids.get(`b${index}`)}`)
+
   await brokers.stop(down)
+  const stoppedMs = Date.now()
   const name = { broker: `b${down}` }
   const fired = await receiver.sees('firing', 'BrokerDown', name)
   await receiver.sees('firing', 'UnderReplicated', name)
   await receiver.sees('firing', 'OfflinePartitions')
+  // The next controller can resolve the alert only if one of its own samples has shown the broker as down.
+  await until(async () => (await brokers.status(other)).brokers.some(({ state }) => state === 'fenced'))
+  const fencedMs = Date.now()
+  await until(async () => (await memoryOf(other)).times?.at(-1) > fencedMs + 250)
   const listed = await get('alerts')
   t.equal(listed.firing.filter(({ rule }: any) => rule === 'BrokerDown').length, 1)
   t.match(listed, { silences: [silence], incomplete: [{ code: 'BROKER_NOT_AVAILABLE' }] })
@@ -77,6 +86,7 @@ t.test('three brokers', async t => {
   t.equal(states().at(-1), 'firing', 'the loss of the controller resolves nothing')
 
   // The broker that sent the alert stays away, so the resolution must come from another.
+  const startingMs = Date.now()
   await brokers.start(down)
   await receiver.sees('resolved', 'NoController', survivor)
   await receiver.sees('firing', 'BrokerDown', { broker: `b${first}` })
@@ -84,12 +94,12 @@ t.test('three brokers', async t => {
   t.ok(states().length <= sentBefore + 4, 'a new controller does not keep repeating the alert')
   await brokers.start(first)
   for (const rule of ['UnderReplicated', 'OfflinePartitions']) await receiver.sees('resolved', rule)
-  await until(async () => (await get('alerts')).firing.length === 0)
+  await until(async () => (await get('alerts')).firing?.length === 0)
 
-  const { brokers: all } = await brokers.status(other)
-  const { nodeId } = all.find(one => one.name === name.broker)!
-  const { series: [{ values }] } = await get(`history?series=broker.memory&broker=${nodeId}`)
-  t.match(values.map((value: unknown) => value === null ? '.' : 'x').join(''), /\.{2,}x/, 'the downtime is a gap')
+  const memory = await memoryOf(down)
+  const sampledMs: number[] = memory.times.filter((_: number, at: number) => memory.series[0].values[at] !== null)
+  t.same(sampledMs.filter(ms => ms > stoppedMs + 250 && ms < startingMs), [], 'the downtime is a gap')
+  t.ok(sampledMs.at(-1)! > startingMs)
   t.equal((await send(address, `/api/v1/alerts/silences/${silence.id}`, { method: 'DELETE' })).status, 204)
   t.equal((await send(address, `/api/v1/alerts/silences/${silence.id}`, { method: 'DELETE' })).status, 404)
 })

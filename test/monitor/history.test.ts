@@ -61,7 +61,7 @@ t.test('topics that come and go for a year stay within the limit, and leave room
 })
 
 t.test('the file', async t => {
-  const disk = new MemoryDisk({ wallMs: () => 0, monotonicMs: () => 0 })
+  const disk = new MemoryDisk({ wallMs: () => 0 })
   await disk.makeFolder('/meta')
   const warnings: string[] = []
   const files = new MonitorFiles(

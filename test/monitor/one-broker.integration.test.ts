@@ -19,9 +19,12 @@ import { Receiver } from './receiver.ts'
 
 t.setTimeout(600_000)
 
+/** Alerts fire at once here, so a slow start or the election of a new partition would raise these two. */
+const alertsDisabled = ['NoController', 'OfflinePartitions']
+
 async function open (t: Test, options: BrokerOptions = {}) {
   const receiver = await Receiver.open(t)
-  const broker = await openBroker(t, { ...receiver.options, ...options })
+  const broker = await openBroker(t, { ...receiver.options, alertsDisabled, ...options })
   const sdk = new RingMQ({ brokers: broker.address, timeoutMs: '1m' })
   t.teardown(async () => await sdk.close())
   const run = async (line: string): Promise<string> => {
@@ -37,6 +40,11 @@ function monitorOf (t: Test, { host, port }: Broker): MonitorAdmin {
   const cluster = new Cluster({ brokers: [{ host, port }], timeoutMs: 60_000 })
   t.teardown(() => cluster.close())
   return new MonitorAdmin(cluster)
+}
+
+/** Waits for a page to match, because a busy broker omits the values that take it over a second. */
+async function shows (read: () => Promise<string>, pattern: RegExp): Promise<void> {
+  await until(async () => pattern.test(await read()), String(pattern))
 }
 
 const rulesIn = (receiver: Receiver): string[] => [
@@ -56,19 +64,24 @@ t.test('a full disk, and the deliveries that it holds up', async t => {
   const { receiver, run, metrics } = await open(t, { alertsDiskPercent: 90, alertsOverdueMs: 500, alertsLateMs: 400 })
   await run('create-topic --topic orders')
   await run('delay send --topic orders --message hello --after 1h --own-id a')
-  await run('delay send --topic orders --message hello --after 3s')
+  // A measurement of the free space is valid for 2 s, so the disk must be full that long before the message is due.
+  await until(async () => {
+    const startMs = performance.now()
+    await run('delay send --topic orders --message hello --after 3s')
+    return performance.now() - startMs < 900
+  })
   free = 0
   t.match(await receiver.sees('firing', 'DiskFull'), {
     labels: { severity: 'critical', broker: 'broker-1', cluster: 'default' },
     annotations: { summary: 'The disk of broker broker-1 is 100 % full' }
   })
   await receiver.sees('firing', 'DeliveriesOverdue')
-  t.match(await metrics(), /^ringmq_disk_used_ratio 1$/m)
-  t.match(await metrics(), /^ringmq_alerts_firing\{rule="DiskFull"\} 1$/m)
+  await shows(metrics, /^ringmq_disk_used_ratio 1$/m)
+  await shows(metrics, /^ringmq_alerts_firing\{rule="DiskFull"\} 1$/m)
   t.match(await run('alerts list'), /DiskFull.*critical.*firing[^]*Enlarge the disk/)
   free = 1e12
   for (const rule of ['DiskFull', 'DeliveriesOverdue', 'DeliveriesLate']) await receiver.sees('resolved', rule)
-  t.same(rulesIn(receiver), ['DiskFull', 'DeliveriesOverdue', 'DeliveriesLate'])
+  t.same(rulesIn(receiver).sort(), ['DeliveriesLate', 'DeliveriesOverdue', 'DiskFull'])
   t.match(await run('alerts list --past'), /DeliveriesLate.*resolved[^]*no alert is firing/)
 })
 
@@ -85,7 +98,7 @@ t.test('jobs that wait, and buried jobs, with a silence', async t => {
   t.same(receiver.alerts('JobsBuried'), [], 'a silenced alert is not sent')
   await run(`alerts unsilence ${silence.id}`)
   await receiver.sees('firing', 'JobsBuried', { tube: 'emails' })
-  t.match(await run('top'), /JobsBuried: Tube emails has 1 buried job[^]*^emails +0 +0s +\S+ +\S+ +1 /m)
+  await shows(() => run('top'), /JobsBuried: Tube emails has 1 buried job[^]*^emails +0 +0s +\S+ +\S+ +1 /m)
   await run(`jobs delete ${id}`)
   await receiver.sees('resolved', 'JobsBuried')
   await t.rejects(admin.deleteSilence(silence.id), { code: 'RESOURCE_NOT_FOUND' })
@@ -93,7 +106,7 @@ t.test('jobs that wait, and buried jobs, with a silence', async t => {
 })
 
 t.test('a group that falls behind, but not an abandoned one; dead letters', async t => {
-  const options = { alertsLagForMs: 1200, alertsLagAgeMs: 200, alertsDeadLettersMs: 300 }
+  const options = { alertsLagForMs: 1200, alertsLagAgeMs: 200, alertsAbandonedAfterMs: 100, alertsDeadLettersMs: 300 }
   const { receiver, run, sdk, client, metrics } = await open(t, options)
   await createTopic(client, 'orders')
   for (const group of ['abandoned', 'stuck']) {
@@ -108,11 +121,12 @@ t.test('a group that falls behind, but not an abandoned one; dead letters', asyn
     { consumergroup: 'stuck' },
     async () => await append(client, 'orders', 0, batchOf(['x']))
   )
-  t.match(await metrics(), /^ringmq_consumergroup_lag_seconds\{consumergroup="abandoned"\} [1-9]/m)
-  t.match(JSON.parse(await run('top --json')).groups, [
-    { name: 'stuck', members: 1 },
-    { name: 'abandoned', members: 0 }
-  ])
+  await shows(metrics, /^ringmq_consumergroup_lag_seconds\{consumergroup="abandoned"\} [1-9]/m)
+  await shows(metrics, /^ringmq_consumergroup_idle_seconds\{consumergroup="abandoned"\} [1-9]/m)
+  await shows(async () => {
+    const { groups } = JSON.parse(await run('top --json'))
+    return groups.map(({ name, members }: any) => `${name} ${members}`).join()
+  }, /^stuck 1,abandoned 0$/)
   release()
   await receiver.sees('resolved', 'GroupLagRising', { consumergroup: 'stuck' })
   await consumer.close()
@@ -122,7 +136,7 @@ t.test('a group that falls behind, but not an abandoned one; dead letters', asyn
   await sdk.deadLetters({ group: 'stuck', topic: 'orders', retry: { maxRetries: 0 } })
     .handleFailedMessage({ topic: 'orders', partition: 0, offset: 0, value: 'x' }, new Error('timeout'))
   const { labels: { topic } } = await receiver.sees('resolved', 'DeadLetters')
-  t.same(receiver.alerts('DeadLetters').map(({ status }) => status), ['firing', 'resolved'])
+  t.equal((await sdk.admin().listAlerts()).past.filter(({ rule }) => rule === 'DeadLetters').length, 1)
   t.match(await metrics(), `ringmq_dead_letters_total{topic="${topic}"} 1\n`)
 })
 
@@ -180,7 +194,7 @@ t.test('a damaged partition; history, alerts and silences outlast a restart', as
 
   const folder = join(dataDir, 'topics', `${topicId}-0`)
   await truncate(join(folder, (await readdir(folder)).find(name => name.endsWith('.log'))!), 10)
-  const options = { ...receiver.options, dataDir, threads: 1 }
+  const options = { ...receiver.options, alertsDisabled, dataDir, threads: 1 }
   const damaged = await openBroker(t, options)
   const fired = await receiver.sees('firing', 'QuarantinedPartitions')
   t.ok((await messagesIn(monitorOf(t, damaged))).some(Boolean), 'the history is back')

@@ -218,7 +218,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
         this.#fetches.fetch(message, out, now)
         break
       case 'list-committed':
-        this.#offsets.list(message, out)
+        this.#offsets.list(message, this.#options.wallMs(now), out)
         break
       case 'offset-delete':
         this.#deleteOffsets(message, out)

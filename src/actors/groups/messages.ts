@@ -249,6 +249,8 @@ export interface CommittedListed extends Reply {
 export interface CommittedGroup {
   readonly groupId: string
   readonly members: number
+  /** The time since the group last had a member or a commit. */
+  readonly idleMs: number
   /**
    * The names of all topics that the members subscribe to. Null if the group has no members, or a subscription cannot
    * be parsed.

@@ -109,18 +109,19 @@ export class OffsetRequests {
     return ErrorCode.NONE
   }
 
-  list ({ replyTo, correlation, partitionsMax }: ListCommitted, out: Outbox): void {
+  list ({ replyTo, correlation, partitionsMax }: ListCommitted, wallMs: number, out: Outbox): void {
     const groups: CommittedGroup[] = []
     let remaining = partitionsMax
     let omitted = 0
-    for (const [groupId, { changed, offsets }] of this.#table.groups) {
+    for (const [groupId, { changed, offsets, at }] of this.#table.groups) {
       if (offsets.isEmpty) continue
       const { partitionCount } = offsets
       if (partitionCount > remaining) omitted++
       else {
         remaining -= partitionCount
         const members = changed?.members.length ?? 0
-        groups.push({ groupId, members, subscribed: topicsRead(changed), topics: offsets.list() })
+        const idleMs = members > 0 ? 0 : Math.max(0, wallMs - at)
+        groups.push({ groupId, members, idleMs, subscribed: topicsRead(changed), topics: offsets.list() })
       }
     }
     out.tell(replyTo, { kind: 'committed-listed', correlation, groups, omitted } as GroupReply)

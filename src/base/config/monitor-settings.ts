@@ -2,7 +2,7 @@
 import { ruleNames } from '../domain/alert.ts'
 import { suggestion } from '../text/nearest.ts'
 import { parseText } from './config-file.ts'
-import { boolean, duration, entries, integer, listOf, type Setting, setting, text, type Values } from './setting.ts'
+import { duration, entries, integer, listOf, type Setting, setting, text, type Values } from './setting.ts'
 
 /** One entry of `alerts.webhooks`. A value with a `_file` form is read from that file for each request. */
 export interface WebhookEntry {
@@ -83,11 +83,11 @@ export const monitorSettings = {
     duration(0),
     "Age of a group's oldest unread message below which a rising lag is ignored"
   ),
-  alertsLagWithoutMembers: setting(
-    'alerts.lag_without_members',
-    false,
-    boolean,
-    'Also alert on groups that have no members and commit nothing, which may have crashed or be abandoned'
+  alertsAbandonedAfterMs: setting(
+    'alerts.abandoned_after',
+    '1d',
+    duration(1),
+    "Time without members and commits after which a consumer group's lag is ignored"
   ),
   alertsJobWaitMs: setting('alerts.job_wait', '5m', duration(1), 'How long a ready job may wait for a worker'),
   alertsDeadLettersMs: setting(

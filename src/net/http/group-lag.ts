@@ -57,9 +57,10 @@ export class GroupLagReader {
     }
     const ranges = await partitionRanges(this.#gateway, [...wanted.values()])
     return {
-      groups: read.map(({ groupId, members, topics }) => ({
+      groups: read.map(({ groupId, members, idleMs, topics }) => ({
         groupId,
         members,
+        idleMs,
         topics: topics.map(committed => lagOf(committed, ranges))
       })),
       omitted

@@ -10,6 +10,8 @@ export interface GroupLags {
 export interface GroupLag {
   readonly groupId: string
   readonly members: number
+  /** The time since the group last had a member or a commit. */
+  readonly idleMs: number
   readonly topics: readonly TopicLag[]
 }
 

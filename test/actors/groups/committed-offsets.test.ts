@@ -345,3 +345,20 @@ t.test('all offsets are listed, with the topics that members read, as far as the
   t.match(list(2), { groups: [{ ...g, members: 0, subscribed: null }] }, 'whoever comes next may read all of them')
   t.end()
 })
+
+t.test('a listed group is idle since its last member or commit', t => {
+  const kit = new GroupKit()
+  const { memberId, generation } = consumer(kit)
+  kit.commit({ memberId, generation, topic: 'read' })
+  const idleMs = (): number =>
+    kit.ask('committed-listed', { kind: 'list-committed', partitionsMax: 9 }).groups[0]!.idleMs
+  kit.advance(1000)
+  t.equal(idleMs(), 0)
+  kit.leave({ memberId, instanceId: null })
+  kit.advance(5000)
+  t.equal(idleMs(), 5000)
+  kit.commit({ topic: 'read' })
+  kit.advance(2000)
+  t.equal(idleMs(), 2000)
+  t.end()
+})

@@ -76,8 +76,8 @@ t.test('consumer groups: names of users are escaped; a sum needs all partitions'
   }]
   const groups = {
     groups: [
-      { groupId: 'a "b"\\\n{c}', members: 2, topics: lags(3, 4) },
-      { groupId: 'half', members: 0, topics: lags(3, undefined) }
+      { groupId: 'a "b"\\\n{c}', members: 2, idleMs: 0, topics: lags(3, 4) },
+      { groupId: 'half', members: 0, idleMs: 0, topics: lags(3, undefined) }
     ],
     omitted: 2
   } as GroupLags
