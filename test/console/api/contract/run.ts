@@ -44,7 +44,9 @@ async function fill (): Promise<void> {
 }
 
 async function run (...selection: string[]): Promise<boolean> {
-  const child = spawn(join(dirname(python), 'schemathesis'), [
+  // The script's first line names the path at which the environment was created, which may no longer exist.
+  const child = spawn(python, [
+    join(dirname(python), 'schemathesis'),
     ...['--config-file', join(import.meta.dirname, 'schemathesis.toml')],
     ...['run', `https://${broker.address}/api/v1/openapi.json`, '--tls-verify', folder.paths.ca, '--auth', auth],
     ...['--checks', 'not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance'],
