@@ -6,8 +6,12 @@ import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import axe from 'axe-core'
-import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
-import type { Test } from 'tap'
+import { type Browser, type BrowserContextOptions, chromium, type Locator, type Page } from 'playwright-core'
+
+/** A test or a benchmark, which closes what was opened for it. */
+export interface Owner {
+  teardown(close: () => Promise<void>): void
+}
 
 /** The variable CHROMIUM names the program if it is not on the PATH. */
 const executablePath = process.env.CHROMIUM ??
@@ -29,7 +33,7 @@ export const phone = {
 const waitMsMax = 90_000
 
 /** Bundles the page from its current sources, and starts a browser that ends with the test. */
-export async function openBrowser (t: Test): Promise<Browser> {
+export async function openBrowser (t: Owner): Promise<Browser> {
   execFileSync(process.execPath, [join(import.meta.dirname, '../../../scripts/build-ui.mjs')])
   const browser = await chromium.launch({
     executablePath,
@@ -58,8 +62,8 @@ export class Tab {
     this.page = page
   }
 
-  /** @param origin  such as `https://127.0.0.1:9092`; the browser does not know the test's CA, and accepts its certificate */
-  static async open (t: Test, browser: Browser, origin: string, options: BrowserContextOptions = {}): Promise<Tab> {
+  /** @param origin  such as `https://127.0.0.1:9092`; the browser accepts a certificate of the test's CA */
+  static async open (t: Owner, browser: Browser, origin: string, options: BrowserContextOptions = {}): Promise<Tab> {
     const context = await browser.newContext({
       ...desktop,
       baseURL: origin,
@@ -112,6 +116,38 @@ export class Tab {
   /** Waits until a screen is shown and nothing in it is loading or searching. */
   async loaded (): Promise<void> {
     await this.page.locator('.frame main:not(:has([role=progressbar], [aria-busy=true])) h1').waitFor()
+  }
+
+  /** Finds the links and buttons with exactly this name. */
+  control (name: string | RegExp, within: Page | Locator = this.page): Locator {
+    return within.getByRole('link', { name, exact: true }).or(within.getByRole('button', { name, exact: true }))
+  }
+
+  /** Clicks an entry of the main navigation, and then these links and buttons, one after the other. */
+  async go (section: string, ...names: ReadonlyArray<string | RegExp>): Promise<void> {
+    await this.control(section, this.page.getByRole('navigation', { name: 'Main' })).click()
+    for (const name of names) await this.control(name, this.page.getByRole('main')).click()
+  }
+
+  /** The dialog of the action that is open. */
+  get action (): Locator {
+    return this.page.locator('dialog:has(form)')
+  }
+
+  /** Types into the fields of the open action, which are given by their labels. */
+  async fill (fields: Readonly<Record<string, string>>): Promise<void> {
+    for (const [label, text] of Object.entries(fields)) await this.action.getByLabel(label, { exact: true }).fill(text)
+  }
+
+  /** Audits the open action, submits it and waits until it has succeeded. @throws with the failure that it shows */
+  async submit (name: string): Promise<void> {
+    const button = this.control(name, this.action)
+    await button.and(this.page.locator(':enabled')).waitFor()
+    await this.audit()
+    await button.click()
+    const failure = this.action.locator('footer [role=alert]')
+    await failure.or(this.page.locator('body:not(:has(dialog form))')).waitFor()
+    if (await failure.isVisible()) throw new Error(await failure.innerText())
   }
 
   /** Runs axe-core on what is shown now. */
