@@ -5,17 +5,23 @@
 export class FileTree<File> {
   readonly #files = new Map<string, File>()
   readonly #folders = new Set<string>()
+  /**
+   * The names in each folder, with the number of files and created folders at or below each name. Every partition lists
+   * its folder when it opens, which must not take longer the more partitions there are.
+   */
+  readonly #names = new Map<string, Map<string, number>>()
 
   get (path: string): File | undefined {
     return this.#files.get(path)
   }
 
   set (path: string, file: File): void {
+    if (!this.#files.has(path)) this.#count(path, 1)
     this.#files.set(path, file)
   }
 
   delete (path: string): void {
-    this.#files.delete(path)
+    if (this.#files.delete(path)) this.#count(path, -1)
   }
 
   /** Returns all files with their paths. */
@@ -24,6 +30,7 @@ export class FileTree<File> {
   }
 
   makeFolder (path: string): void {
+    if (!this.#folders.has(path)) this.#count(path, 1)
     this.#folders.add(path)
   }
 
@@ -35,32 +42,47 @@ export class FileTree<File> {
 
   /** Returns the sorted names in the folder. */
   list (path: string): string[] {
-    const names = new Set<string>()
-    for (const name of [...this.#files.keys(), ...this.#folders]) {
-      if (isIn(name, path)) names.add(name.slice(path.length + 1).split('/')[0]!)
-    }
-    return [...names].sort()
+    return [...this.#names.get(path)?.keys() ?? []].sort()
   }
 
   /** Moves a folder with its contents. */
   moveFolder (from: string, to: string): void {
     for (const [name, file] of [...this.#files]) {
       if (!isIn(name, from)) continue
-      this.#files.delete(name)
-      this.#files.set(movedPath(name, from, to), file)
+      this.delete(name)
+      this.set(movedPath(name, from, to), file)
     }
     for (const name of [...this.#folders]) {
       const moved = movedPath(name, from, to)
       if (moved === name) continue
-      this.#folders.delete(name)
-      this.#folders.add(moved)
+      this.#forgetFolder(name)
+      this.makeFolder(moved)
     }
   }
 
   /** Removes a folder with its contents. */
   removeFolder (path: string): void {
-    for (const name of [...this.#files.keys()]) if (isIn(name, path)) this.#files.delete(name)
-    for (const name of [...this.#folders]) if (name === path || isIn(name, path)) this.#folders.delete(name)
+    for (const name of [...this.#files.keys()]) if (isIn(name, path)) this.delete(name)
+    for (const name of [...this.#folders]) if (name === path || isIn(name, path)) this.#forgetFolder(name)
+  }
+
+  #forgetFolder (path: string): void {
+    if (this.#folders.delete(path)) this.#count(path, -1)
+  }
+
+  /** Counts a path in or out of all folders above it. */
+  #count (path: string, change: 1 | -1): void {
+    const [root, ...steps] = path.split('/')
+    let folder = root!
+    for (const name of steps) {
+      const names = this.#names.get(folder) ?? new Map<string, number>()
+      const count = (names.get(name) ?? 0) + change
+      if (count > 0) names.set(name, count)
+      else names.delete(name)
+      if (names.size > 0) this.#names.set(folder, names)
+      else this.#names.delete(folder)
+      folder += `/${name}`
+    }
   }
 }
 
