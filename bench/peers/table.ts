@@ -36,11 +36,6 @@ interface Column {
   readonly cell: (metric: Metric, results: CaseResults) => string
 }
 
-function titleOf (contestant: Contestant, all: readonly Contestant[]): string {
-  const several = all.filter(other => other.name === contestant.name).length > 1
-  return several ? `${titles[contestant.name]} \`${contestant.flush}\`` : titles[contestant.name]
-}
-
 /** Ours against each other server with the same flushing; against its `os` where it was measured only so. */
 function ratiosOf (ours: Contestant, all: readonly Contestant[]): Column[] {
   return [...new Set(all.map(({ name }) => name))].filter(name => !isOurs(name)).map(name => ({
@@ -74,14 +69,14 @@ export function markdownTable (cases: readonly MeasuredCase[]): string {
     cases.some(({ results }) => results.has(labelOf(contestant)))
   )
   const figures = contestants.map((contestant): Column => ({
-    title: titleOf(contestant, contestants),
+    title: titles[contestant.name],
     cell: (metric, results) => {
       const own = results.get(labelOf(contestant))
       return own === undefined ? '–' : metric.of(own)
     }
   }))
   const ours = contestants.filter(({ name }) => isOurs(name)).map(own => ({
-    title: titleOf(own, contestants),
+    title: titles[own.name],
     ratios: ratiosOf(own, contestants)
   }))
   const beside = ours.flatMap(({ title, ratios }) =>

@@ -45,21 +45,6 @@ t.test('what syncs is compared with Kafka as it is', async t => {
   t.match(lines.at(-1), '| MB/s | 2 | 16 | 8 | 4 | 0.5 |')
 })
 
-t.test('a server that is measured with and without syncs has a column for each, and is compared with its like', async t => {
-  const work = allCases(true).find(({ row }) => row === 'offset-commit')!
-  const results = new Map(
-    Object.entries({ 'kafka os': 10, 'ringmq os': 20, 'kafka always': 1, 'ringmq always': 5 }).map((
-      [label, rate]
-    ) => [label, [line(rate)]])
-  )
-  const lines = markdownTable([{ work, results }]).split('\n')
-  t.equal(
-    lines[0],
-    '| work | figure | Kafka `os` | RingMQ `os` | Kafka `always` | RingMQ `always` | RingMQ `os` ÷ Kafka | RingMQ `always` ÷ Kafka |'
-  )
-  t.match(lines[3], '| requests/s | 10 | 20 | 1 | 5 | 2 | 5 |')
-})
-
 t.test('every row has a size for smoke runs that ends soon', async t => {
   const cases = allCases(true)
   t.ok(cases.length > 20)

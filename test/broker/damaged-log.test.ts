@@ -15,6 +15,7 @@ import { seededRandom } from '../../src/base/prng.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { noteRestart, removeAllSegments } from '../../src/log/log-restart.ts'
 import { segmentPath } from '../../src/log/segment.ts'
+import { createMetrics } from '../../src/base/metrics/metrics.ts'
 import { PartitionFactory, type PartitionFactoryOptions } from '../../src/broker/partition-factory.ts'
 import { votersOnly } from '../../src/raft/configuration.ts'
 import { ReactorLogs, type ReactorLogsOptions } from '../../src/broker/reactor-logs.ts'
@@ -72,7 +73,10 @@ async function made (
 ): Promise<string[]> {
   const told: string[] = []
   const factory = new PartitionFactory({
-    context: { init: { membership: { member: 1 }, config: { logFlush: 'always' }, amnesia: true } },
+    context: {
+      thread: 0,
+      init: { membership: { member: 1 }, config: { logFlush: 'always' }, amnesia: true, metrics: createMetrics(2) }
+    },
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     logs,
     coordinators: async () => await import('../../src/broker/coordinator-shards.ts'),

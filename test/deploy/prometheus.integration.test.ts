@@ -47,9 +47,9 @@ t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
   t.teardown(async () => await prometheus.stop())
 
   await using client = new RingMQ({ brokers: targets })
-  await using queue = new JobQueue({ storage: new BrokerStorage({ brokers: targets }) })
+  await using queue = await new JobQueue({ storage: new BrokerStorage({ brokers: targets }) }).start()
   await client.admin().createTopic({ name: 'orders', partitions: 3 })
-  await client.admin().createTopic({ name: 'billing.dlq' })
+  await client.admin().createTopic({ name: 'billing.dlq', config: { 'ringmq.retry.of': 'orders' } })
   const producer = client.producer()
   const consumer = client.consumer({ group: 'billing', topics: ['orders'] })
   await queue.put('mail', 'fails')

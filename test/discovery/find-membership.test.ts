@@ -12,7 +12,7 @@ import { findMembership } from '../../src/discovery/find-membership.ts'
 import { discoveredOf, foundedBy, joinedOf, type Membership } from '../../src/discovery/membership.ts'
 import { raftAddresses } from '../../src/discovery/newcomer.ts'
 import type { PeerCalls } from '../../src/discovery/peer-calls.ts'
-import { readChecked, writeChecked } from '../../src/disk/checked-file.ts'
+import { readChecked } from '../../src/disk/checked-file.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
 import type { MemberId, NodeId } from '../../src/base/domain/ids.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
@@ -160,7 +160,9 @@ t.test('peers are remembered, with their newest address, and never this broker i
 t.test('an identity that was cut short is an error, not another broker', async t => {
   const disk = new FaultyDisk()
   await open(disk)
-  await writeChecked(disk, '/data/meta/identity', 3, new Uint8Array([0x80]))
+  const file = await disk.open('/data/meta/identity', 'write')
+  await file.truncate((await file.stat()).size - 1)
+  await file.close()
   await t.rejects(open(disk), /identity is damaged/)
 })
 
