@@ -37,7 +37,8 @@ async function openTab (stack: AsyncDisposableStack, { port }: Subject): Promise
 /** The time until the browser has drawn the first rows of the topic list, which it does once it has all topics. */
 async function list (stack: AsyncDisposableStack): Promise<Line[]> {
   const [topics, partitions, atOnce] = [sized(1000, 20), 10, 20]
-  const broker = await startBroker(stack)
+  // On disk each partition keeps two files open, which exceeds a common limit of 20,000. The list reads no files.
+  const broker = await startBroker(stack, '--data-dir', 'memory')
   const admin = stack.use(new RingMQ({ brokers: `127.0.0.1:${broker.port}`, timeoutMs: '2m' })).admin()
   const startedMs = performance.now()
   await Promise.all(Array.from({ length: atOnce }, async (_, first) => {
@@ -74,7 +75,7 @@ async function list (stack: AsyncDisposableStack): Promise<Line[]> {
     clicks.push(await click())
   }
   return [
-    [`s to create ${figure(topics)} topics with ${figure(topics * partitions)} partitions`, [createSeconds]],
+    [`s to create ${figure(topics)} topics with ${figure(topics * partitions)} partitions in memory`, [createSeconds]],
     ["ms to the list: first visit, which starts the console's process", [first], '≤ 1,000'],
     ['ms to the list: later page loads', loads, '≤ 1,000'],
     ['ms to the list: clicks in the navigation', clicks, '≤ 1,000']
