@@ -86,9 +86,8 @@ export function partitionImage (fields: PartitionFields = {}): PartitionImage {
   }
 }
 
-const noReader: FetchReader = {
+const noReader: Omit<FetchReader, 'readOrLend'> = {
   read: (_directory, _plan, _bytesMax, _minOneBatch, done) => done(undefined, undefined),
-  readOrLend: (_directory, _plan, _bytesMax, _minOneBatch, done) => done(undefined, undefined),
   copy: bytes => ({ bytes: new Uint8Array(bytes), release: () => {} }),
   forget: () => {},
   findTimestamp: () => {}
@@ -195,7 +194,7 @@ export class NetworkKit {
       }, {
         gateway,
         ...options.security?.secure(gateway, this.metrics, 32 << 20),
-        reader: { ...noReader, ...reader },
+        reader: { ...noReader, readOrLend: reader?.read ?? noReader.read, ...reader },
         http: { serve: connection => connection.destroy('http') },
         metrics: this.metrics,
         logger: silentLogger
