@@ -1,7 +1,8 @@
 /** The small parts that every screen uses. */
 import type { ComponentChildren, VNode } from 'preact'
+import type { Gap } from '../../console/api/schemas/common.ts'
 import { nowMs } from '../state/clock.ts'
-import { dateTime, type Known, percent, relative, unknown } from '../text/format.ts'
+import { dateTime, type Known, percent, relative, sentence, unknown } from '../text/format.ts'
 import { Icon, type IconName } from './icon.tsx'
 
 export type Tone = 'good' | 'info' | 'warning' | 'bad'
@@ -80,13 +81,22 @@ export function Stats ({ children }: Parent): VNode {
   return <dl class='stats'>{children}</dl>
 }
 
-export function Stat (
-  { label, note, tone, children }: Parent & { label: string, note?: ComponentChildren, tone?: Tone | false | undefined }
-): VNode {
+interface StatProps extends Parent {
+  readonly label: string
+  readonly note?: ComponentChildren
+  readonly tone?: Tone | false | undefined
+  /** What is missing from the response that the figure comes from. */
+  readonly gaps?: readonly Gap[] | undefined
+}
+
+export function Stat ({ label, note, tone, gaps: [gap] = [], children }: StatProps): VNode {
   return <div>
     <dt>{label}</dt>
     <dd class={`figure ${tone || ''}`}>{children}</dd>
     {note && <dd class='muted'>{note}</dd>}
+    {gap && <dd title={sentence(gap.detail)}>
+      <Badge tone='warning'>Incomplete</Badge>
+    </dd>}
   </div>
 }
 

@@ -106,23 +106,20 @@ export function Failure ({ problem }: { problem: Problem }): VNode {
   return <Notice tone='bad' title={problem.status === 403 ? 'Refused.' : 'Failed.'}>{sentence(problem.message)}</Notice>
 }
 
-function useOldestStale (): Polled<unknown> | undefined {
-  return useStore(polls).map(poll => poll.state.value).filter(({ data, problem }) =>
-    data !== undefined && problem !== undefined
-  )
-    .sort((a, b) => a.loadedMs! - b.loadedMs!)[0]
-}
+const isStale = ({ data, problem }: Polled<unknown>): boolean => data !== undefined && problem !== undefined
 
 function Freshness (): VNode {
-  const isStale = useOldestStale() !== undefined
+  const hasStale = useStore(polls).some(poll => isStale(poll.state.value))
   const isPaused = useStore(isSelecting)
-  if (isStale) return <span class='freshness bad'>Stale</span>
+  if (hasStale) return <span class='freshness bad'>Stale</span>
   if (isPaused) return <span class='freshness warning' title='Refreshing pauses while text is selected'>Paused</span>
   return <span class='freshness good' title={`Refreshes every ${duration(refreshMs)}`}>Live</span>
 }
 
+/** Only the screen's own data counts. A screen that has none shows its failure instead. */
 function Outage (): VNode | null {
-  const stale = useOldestStale()
+  const [stale] = useStore(polls).filter(poll => !poll.options.isBackground).map(poll => poll.state.value)
+    .filter(isStale).sort((a, b) => a.loadedMs! - b.loadedMs!)
   if (stale === undefined) return null
   return <Notice
     tone='bad'

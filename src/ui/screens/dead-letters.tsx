@@ -72,6 +72,7 @@ function Errors ({ box, errorsMax }: { box: DeadLetterBox, errorsMax: number }):
               <code>{error.split('\n')[0] || 'No error was recorded'}</code>
             </a>
             <p class='muted'>
+              {amount > 1 && 'This is one example of these errors. '}
               First <Time ms={firstMs} />, last <Time ms={lastMs} />
             </p>
           </div>

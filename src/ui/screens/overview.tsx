@@ -27,8 +27,8 @@ export function Overview (): VNode {
   const alerts = usePolled(seesCluster ? api('GET /alerts') : undefined)
   const topics = useList(api('GET /topics'))
   const groups = useList(api('GET /groups'))
-  const tubes = useList(api('GET /tubes')).data?.items
-  const items = topics.data?.items
+  const { items: tubes, incomplete: tubeGaps } = useList(api('GET /tubes')).data ?? {}
+  const { items, incomplete: topicGaps } = topics.data ?? {}
   const firing = alerts.data && distinct(alerts.data.firing)
   const unhealthy = (cluster?.leaderless ?? 0) + (cluster?.underReplicated ?? 0)
   return <Page title='Overview'>
@@ -58,28 +58,35 @@ export function Overview (): VNode {
         tone={cluster && cluster.brokersUp < cluster.brokers && 'bad'}>
         {count(cluster?.brokersUp)} of {count(cluster?.brokers)}
       </Stat>
-      <Stat label='Topics' note={items && `${bytes(sum(items, topic => topic.bytes))} stored`}>
+      <Stat label='Topics' gaps={topicGaps} note={items && `${bytes(sum(items, topic => topic.bytes))} stored`}>
         {count(topics.data?.total)}
       </Stat>
       <Stat
         label='Partitions'
+        gaps={topicGaps}
         tone={unhealthy > 0 && 'bad'}
         note={cluster?.leaderless
           ? `${count(cluster.leaderless)} leaderless`
           : cluster && `${count(cluster.underReplicated)} under-replicated`}>
         {count(items && sum(items, topic => topic.partitions))}
       </Stat>
-      <Stat label='Messages in' note={items && `${count(sum(items, topic => topic.messages))} stored`}>
+      <Stat
+        label='Messages in'
+        gaps={topicGaps}
+        note={items && `${count(sum(items, topic => topic.messages))} offsets stored`}>
         {rate(items && sum(items, topic => topic.inRate))}
       </Stat>
-      <Stat label='Consumer groups' note={groups.data && `${count(sum(groups.data.items, group => group.lag))} unread`}>
+      <Stat
+        label='Consumer groups'
+        gaps={groups.data?.incomplete}
+        note={groups.data && `${count(sum(groups.data.items, group => group.lag))} unread`}>
         {count(groups.data?.total)}
       </Stat>
-      <Stat label='Jobs ready' note={tubes && `${count(sum(tubes, tube => tube.buried))} buried`}>
+      <Stat label='Jobs ready' gaps={tubeGaps} note={tubes && `${count(sum(tubes, tube => tube.buried))} buried`}>
         {count(tubes && sum(tubes, tube => tube.ready))}
       </Stat>
     </Stats>
-    {(alerts.problem !== undefined || Boolean(firing?.length)) &&
+    {(firing === undefined ? alerts.problem !== undefined : firing.length > 0) &&
       <Card
         title='Alerts'
         actions={firing && firing.length > alertsMax && <a href={link('alerts')}>All {firing.length} alerts</a>}>

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import type { GroupSummary } from '../../../console/api/schemas/groups.ts'
 import { Badge, Card, Empty } from '../../components/basics.tsx'
-import { lagColumns } from '../../components/lag.tsx'
+import { lagColumns, lagTone } from '../../components/lag.tsx'
 import { Loaded, Page } from '../../components/page.tsx'
 import { type Column, Filter, numberColumn, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
@@ -39,7 +39,7 @@ export function GroupList (): VNode {
               groupName,
               {
                 title: 'State',
-                width: 130,
+                width: 184,
                 isMinor: true,
                 value: group => group.state,
                 cell: group => <GroupState group={group} />
@@ -55,11 +55,14 @@ export function GroupList (): VNode {
   </Page>
 }
 
-export function GroupState ({ group: { state, lag } }: { group: Pick<GroupSummary, 'state' | 'lag'> }): VNode {
+export function GroupState ({ group }: { group: Pick<GroupSummary, 'state' | 'lag' | 'lagSeconds'> }): VNode {
+  const { state, lag } = group
   if (state === 'Empty') return <Badge tone={lag ? 'warning' : undefined}>No members</Badge>
-  return <Badge tone={state === 'Stable' ? 'good' : 'info'}>
-    {state.endsWith('Rebalance') ? 'Rebalancing' : state}
-  </Badge>
+  const tone = lagTone(group)
+  return <>
+    <Badge tone={state === 'Stable' ? 'good' : 'info'}>{state.endsWith('Rebalance') ? 'Rebalancing' : state}</Badge>
+    {tone && <Badge tone={tone}>Lagging</Badge>}
+  </>
 }
 
 function topicsOf (group: GroupSummary): string {

@@ -41,6 +41,7 @@ export function TubeList (): VNode {
                   <>
                     <a href={link('jobs', tube.name)}>{tube.name}</a>
                     <Paused tube={tube} />
+                    {tube.findings.some(({ code }) => code === 'no-workers') && <Badge tone='warning'>No worker</Badge>}
                   </>
               },
               numberColumn('Ready', tube => tube.ready, { width: 84 }),

@@ -19,6 +19,7 @@ export function TopicList (): VNode {
   const items = topics.data?.items
   return <Page
     title='Topics'
+    about='Message counts are offsets, so they include waiting delayed messages and markers.'
     actions={<Opener kind='primary' icon='plus' dialog={<CreateTopic />}>Create topic</Opener>}>
     <Stats>
       <Stat label='Topics'>{count(topics.data?.total)}</Stat>
