@@ -232,7 +232,7 @@ export class PartitionFactory {
     if (opened.cutBytes > 0) {
       logger.info(
         { topic, partition, bytes: opened.cutBytes },
-        'truncated the log after its last complete batch (preallocated space or an unacknowledged write)'
+        'truncated the log after its last complete batch (the rest was an interrupted write)'
       )
     }
     // After a power loss, the flush mode at the time of the writes counts, not the current one. The note is written

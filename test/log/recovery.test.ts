@@ -133,6 +133,19 @@ t.test('nothing is scanned after a clean close, and the high watermark is there'
   t.equal((await readAll(again, reader)).length, 40)
 })
 
+t.test('preallocated zeros do not count as truncated, but a torn write does', async t => {
+  for (const isTorn of [false, true]) {
+    const { disk, bytes, ends } = await killedLog()
+    const end = ends.at(-1)!
+    const content = new Uint8Array(end + 4096)
+    content.set(bytes.subarray(0, end))
+    if (isTorn) content.fill(7, end, end + 20)
+    disk.poke(path, content)
+    const again = await LogHost.open({ directory, disk, bootId: 'a' })
+    t.same([again.log.logEndOffset, again.cutBytes], [6, isTorn ? 4096 : 0])
+  }
+})
+
 t.test('a lost index of a closed segment is built again', async t => {
   const disk = new FaultyDisk()
   const config = { segmentBytesMax: 9 << 20, indexIntervalBytes: 4096 }
