@@ -46,7 +46,7 @@ export function parseBindAddress (text: string): HostPort | undefined {
   return address === undefined ? undefined : { host: address.host, port: 0 }
 }
 
-const defaultPort = 9092
+export const defaultPort = 9092
 
 /** Splits a valid `HOST` or `HOST:PORT`. */
 export function parseBroker (address: string): HostPort {

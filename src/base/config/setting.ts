@@ -228,7 +228,7 @@ export const brokers: Kind<readonly string[]> = {
       v.maxLength(1000)
     )
   ),
-  allowed: 'a list of HOST or HOST:PORT (IPv6 addresses in brackets), or one comma-separated string'
+  allowed: 'a list of HOST or HOST:PORT (without http://; IPv6 addresses in brackets), or one comma-separated string'
 }
 
 export const orEmpty = <T>(kind: Kind<T>): Kind<T | ''> => ({

@@ -1,5 +1,5 @@
 /** `ringmq bench` puts load on one broker, or on two in turn, and prints the results. */
-import { formatAddress, type HostPort, parseBroker } from '../../base/address.ts'
+import { defaultPort, formatAddress, type HostPort, parseBroker } from '../../base/address.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { LoadTarget, Work } from './load.ts'
 import { type BenchFlags, benchOptions, type BenchOptions } from './options.ts'
@@ -8,7 +8,7 @@ import type { Session } from '../client-session.ts'
 import { CliError } from '../failure.ts'
 import { credentialsOf } from '../profiles/profile.ts'
 import { chooseTarget } from '../profiles/target.ts'
-import { printJson } from '../terminal/output.ts'
+import { printJson, printNote } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
 import { Table } from '../terminal/table.ts'
@@ -23,14 +23,34 @@ export async function bench ({ config, credentials }: Session, work: Work, flags
   const options = benchOptions(work, flags, config.timeoutMs)
   const given = config.brokerAddrs.map(parseBroker)
   const brokers = work === 'jobs' ? [{ host: given[0]!.host, port: options.jobsPort }] : given
+  if (work === 'jobs' && flags.jobsPort === undefined && ![defaultPort, options.jobsPort].includes(given[0]!.port)) {
+    printNote(
+      `measuring the job queue at ${formatAddress(brokers[0]!)}, which may not be that of the broker ` +
+        `${formatAddress(given[0]!)}; name its port with --jobs-port`
+    )
+  }
   const others = options.compare === undefined ? [] : [await comparedTarget(options.compare, flags)]
   const subjects = [{ brokers, credentials, targetFlags: config.targetFlags }, ...others]
     .map((target): Subject => ({ name: target.brokers.map(formatAddress).join(), target, rounds: [] }))
   await measureAll(subjects, options)
   const results = subjects.map(({ name, rounds }) => ({ broker: name, ...medianOf(rounds) }))
   const ratio = results[1] === undefined ? undefined : ratioOf(results[0]!, results[1])
-  if (flags.json === true) printJson({ ...describeOptions(options), results, ...ratio === undefined ? {} : { ratio } })
-  else printResults(work, results, ratio)
+  if (flags.json === true) {
+    return printJson({ ...describeOptions(options), results, ...ratio === undefined ? {} : { ratio } })
+  }
+  printResults(work, results, ratio)
+  for (const { broker, messagesPerSecond } of results) {
+    if (!missesRate(messagesPerSecond, options)) continue
+    printNote(
+      `${broker} reached ${whole(messagesPerSecond)} of the ${whole(options.load.rate)} per second that --rate asks ` +
+        'for, so the latencies include the backlog; raise --connections or lower --rate'
+    )
+  }
+}
+
+/** A short run may lack a few requests of each connection by chance. */
+function missesRate (reached: number, { load: { rate, connections, batch }, durationMs }: BenchOptions): boolean {
+  return reached < 0.9 * rate && (rate - reached) * durationMs / 1000 > 3 * connections * batch
 }
 
 /** The other broker never gets the credentials of the first. */

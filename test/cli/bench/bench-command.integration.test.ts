@@ -80,6 +80,13 @@ t.test('a broker with many threads takes requests that are larger than their sha
   t.same([code, stderr], [0, ''])
 })
 
+t.test('a rate that was missed is reported', async t => {
+  t.match(await run(`bench jobs --duration 1s --rate 100000000 --jobs-port ${broker.jobsPort}`), {
+    code: 0,
+    stderr: /reached [\d,]+ of the 100,000,000 per second/
+  })
+})
+
 t.test('a port of another protocol gets no topic', async t => {
   const { code, stderr } = await run(`bench produce --broker 127.0.0.1:${broker.jobsPort} --timeout 1s`)
   t.not(code, 0)
