@@ -30,7 +30,7 @@ let document: object | undefined
 api.get(documentPath, async () => json(document ??= (await import('./openapi.ts')).openApiDocument(sections)))
 
 api.all(
-  `${basePath}/*`,
+  '*',
   ({ req }) => problemResponse(problemOf(notFound(`there is no route ${shown(req.path)}; see ${documentPath}`)))
 )
 

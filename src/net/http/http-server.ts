@@ -122,7 +122,7 @@ export class HttpServer {
     // Pipelined requests get no response: a page ends the connection, and each page costs memory.
     stream.dropInput()
     if (exchange.expectsContinue) response.writeContinue()
-    await this.#respond(request, response)
+    await this.#respond(request, response, hasConsole)
   }
 
   async #serveConsole (exchange: HttpExchange): Promise<void> {
@@ -133,8 +133,8 @@ export class HttpServer {
     if (!exchange.stream.destroyed) await gate?.serve(exchange)
   }
 
-  async #respond (request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
-    let page = await this.#render(request, response)
+  async #respond (request: http.IncomingMessage, response: http.ServerResponse, hasConsole: boolean): Promise<void> {
+    let page = await this.#render(request, response, hasConsole)
       .catch(() => jsonPage(500, { error: 'the page could not be rendered' }))
     if (response.destroyed) return
     if (this.#unsentBytes > this.#limits.unsentBytesMax && Buffer.byteLength(page.text) > shortResponseBytes) {
@@ -150,14 +150,17 @@ export class HttpServer {
   }
 
   /** Returns the page for a request, and sets the headers that go with an error. */
-  async #render (request: http.IncomingMessage, response: http.ServerResponse): Promise<Page> {
+  async #render (request: http.IncomingMessage, response: http.ServerResponse, hasConsole: boolean): Promise<Page> {
     if (request.method !== 'GET' && request.method !== 'HEAD') {
       response.setHeader('allow', 'GET, HEAD')
       return jsonPage(405, { error: 'only GET is served here' })
     }
     const path = request.url!.split('?')[0]!
     const route = httpRoutes.get(path)
-    if (route === undefined) return jsonPage(404, { error: 'there are /health, /ready, /metrics and /cluster/status' })
+    if (route === undefined) {
+      const more = hasConsole ? '; the console is at /ui, and the API at /api/v1' : ''
+      return jsonPage(404, { error: `there are /health, /ready, /metrics and /cluster/status${more}` })
+    }
     if (route.isPublic) return await route.render(this.#pages)
     const { connection, listener } = streamOf(request.socket).client
     if (listener.tls === 'required' && !connection.channel.isTls) {

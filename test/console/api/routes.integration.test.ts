@@ -72,7 +72,13 @@ t.test('curl gets what it means, or the reason', async t => {
     headers: { 'content-disposition': /^attachment/, 'x-content-type-options': 'nosniff' }
   })
   t.match((await api('GET /topics/curl/messages?limt=1')).json, { status: 400, detail: /did you mean limit/ })
-  t.match((await api('POST /topics/curl/messages?delay=30', 'x')).json, { status: 400, detail: /30m/ })
+  t.match((await api('POST /topics/curl/messages?delay=30', 'x')).json, { status: 400, detail: /30m.*40d/ })
+  for (const at of ['2026-12-31T18:00', '2026-12-31']) {
+    t.match((await api(`POST /topics/curl/messages?at=${at}`, 'x')).json, { status: 400, detail: /Z or an offset/ })
+  }
+  for (const zone of ['Z', '+01:00', '-05:00']) await ok(`GET /topics/curl/messages?since=2026-01-31T18:00${zone}`)
+  t.match(await send(broker.address, '/api/topics'), { status: 404, json: { detail: /\/api\/v1/ } })
+  t.match(await send(broker.address, '/'), { status: 404, json: { error: /\/ui.*\/api\/v1/ } })
   t.match((await api('POST /topics/curl/messages?key=%FF', 'x')).json, { status: 400, detail: /base64/ })
   t.match((await api('POST /topics', { name: 'curl' })).json, { status: 409, code: 'TOPIC_ALREADY_EXISTS' })
   t.match(await api('PUT /topics'), { status: 405, headers: { allow: 'GET, POST' } })

@@ -43,21 +43,36 @@ const parsed = (allowed: string, parse: (value: string | number) => number | und
   )
 
 /** A text without a unit is rejected because it is ambiguous, except for 0. */
-export const duration = (limit = '3650d') =>
-  parsed(`a duration such as 500ms, 30m or 1h, or milliseconds as a JSON number; at most ${limit}`, value => {
-    const ms = typeof value === 'number' || /[a-z]\s*$|^0$/i.test(value) ? parseDuration(value) : undefined
-    return ms !== undefined && ms <= parseDuration(limit)! ? ms : undefined
-  })
+export const duration = (limit = '3650d', limitText = limit) =>
+  parsed(
+    `a duration with a unit, such as 30s, 30m or 1h (in a body also milliseconds); at most ${limitText}`,
+    value => {
+      const ms = typeof value === 'number' || /[a-z]\s*$|^0$/i.test(value) ? parseDuration(value) : undefined
+      return ms !== undefined && ms <= parseDuration(limit)! ? ms : undefined
+    }
+  )
+
+/** The partition's leader enforces the topic's limit. */
+export const messageDelay = duration(undefined, "the topic's ringmq.delay.max, by default 40d")
 
 const momentMsMax = 8.64e15
 
-export const moment = parsed('a time such as 2026-12-31T18:00:00Z, or milliseconds since 1970', value => {
-  // In a query, an unescaped + before the zone arrives as a space.
-  const ms = /^\d+$/.test(String(value))
-    ? Number(value)
-    : parseIsoMoment(String(value).replace(/(T[\d:.]+) (?=\d\d:?\d\d$)/, '$1+'))
-  return ms !== undefined && (ms === 0 || ms >= timeMsMin) && ms <= momentMsMax ? ms : undefined
-})
+/** A time without a zone is rejected, because the caller may mean local time. */
+function parseZonedMoment (text: string): number | undefined {
+  const ms = parseIsoMoment(text)
+  return ms !== undefined && /:.*[ZUG+-]/i.test(text) ? ms : undefined
+}
+
+export const moment = parsed(
+  'a time with Z or an offset, such as 2026-12-31T18:00:00Z, or milliseconds since 1970',
+  value => {
+    // In a query, an unescaped + before the zone arrives as a space.
+    const ms = /^\d+$/.test(String(value))
+      ? Number(value)
+      : parseZonedMoment(String(value).replace(/(T[\d:.]+) (?=\d\d:?\d\d$)/, '$1+'))
+    return ms !== undefined && (ms === 0 || ms >= timeMsMin) && ms <= momentMsMax ? ms : undefined
+  }
+)
 
 export const base64 = v.pipe(
   v.string(),

@@ -10,6 +10,7 @@ import {
   incomplete,
   int32,
   known,
+  messageDelay,
   moment,
   paging,
   showing,
@@ -31,7 +32,7 @@ export type Message = Shape<typeof message>
 const sending = {
   partition: v.optional(int32()),
   timestamp: v.optional(moment),
-  delay: v.optional(duration()),
+  delay: v.optional(messageDelay),
   at: v.optional(moment),
   ownId: v.optional(doc(boundedBytes(255), 'An idempotency key, for a message with `delay` or `at`.')),
   messageGroup: v.optional(doc(text(1), 'Messages of one group stay in order.'))

@@ -1,6 +1,6 @@
 /** The endpoints for messages that consumers cannot read yet: delayed ones, half messages and transactions. */
 import * as v from 'valibot'
-import { doc, duration, flag, incomplete, known, moment, page, paging, text, topicName } from './common.ts'
+import { doc, flag, incomplete, known, messageDelay, moment, page, paging, text, topicName } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 import { ofTopic } from './topics.ts'
 
@@ -79,7 +79,7 @@ export const rescheduleDelayed = endpoint({
   right: 'Write on the topic',
   params: ofDelayed,
   body: v.union(
-    [v.strictObject({ at: moment }), v.strictObject({ delay: duration() })],
+    [v.strictObject({ at: moment }), v.strictObject({ delay: messageDelay })],
     'expected {"at": "2026-12-31T18:00:00Z"} or {"delay": "30m"}'
   ),
   response: delayedMessage

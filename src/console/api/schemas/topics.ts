@@ -34,7 +34,11 @@ const topic = {
   replicas: v.number(),
   leaderless: v.number(),
   underReplicated: v.number(),
-  messages: doc(known, 'The number of offsets between the start and the end, which includes markers and gaps.'),
+  messages: doc(
+    known,
+    'The number of offsets between the start and the end. It includes waiting delayed messages, markers and gaps, so ' +
+      'fewer messages may be readable.'
+  ),
   bytes: doc(known, 'The size of one replica. It needs Describe on the cluster.'),
   inRate: rate,
   outRate: rate,
