@@ -7,12 +7,10 @@
  */
 import { setFlagsFromString } from 'node:v8'
 
+// The flag stays on, because V8 discards the bytecode of a function that rests, and compiles it again later.
 setFlagsFromString('--allow-natives-syntax')
-/* eslint-disable-next-line no-new-func -- the syntax is allowed for this one line only */
+/* eslint-disable-next-line no-new-func -- TypeScript cannot parse this syntax */
 export const settlePromises = new Function('%PerformMicrotaskCheckpoint()') as () => void
-// It is compiled when it is first called.
-settlePromises()
-setFlagsFromString('--no-allow-natives-syntax')
 
 /** Calls `work` out of Node's loop, and resolves with what it returns. */
 export async function fromLoop<T> (work: () => T): Promise<T> {

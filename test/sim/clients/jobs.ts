@@ -310,11 +310,15 @@ export class Jobs {
     const leader = client.leaderOf(0) ?? client.anyServer()
     this.#open++
     client.call(leader, api, 0, request, response => {
-      this.#open--
       const code = (response as { readonly errorCode: number } | undefined)?.errorCode
       this.#options.ledger.count(code === undefined ? 'unknown' : code === ErrorCode.NONE ? 'ok' : 'failed')
-      if (code === ErrorCode.NONE) done(response)
-      else client.refresh(() => done(response))
+      // The call stays open until the invariants know its outcome: a delete without a response may have happened.
+      const end = (): void => {
+        this.#open--
+        done(response)
+      }
+      if (code === ErrorCode.NONE) end()
+      else client.refresh(end)
     }, timeoutMs)
   }
 }
