@@ -41,7 +41,7 @@ const hasShell = (name: string): boolean => spawnSync(name, ['--version']).statu
 
 /** The completions for each line. */
 const lines: ReadonlyArray<[line: string, words: readonly string[]]> = [
-  ['ringmq top', ['topic']],
+  ['ringmq top', ['top', 'topic']],
   ['ringmq topic de', ['delete', 'delete-records', 'describe']],
   ['ringmq --broker localhost topic ali', []],
   ['ringmq group reset-offsets --to-', [
