@@ -269,14 +269,15 @@ t.test('npx ringmq broker starts, and stops at SIGTERM', async t => {
   t.notOk(readdirSync(join(app, 'data/meta')).includes('running'), 'it stopped in order')
 })
 
-t.test('npm installs it from git, with nothing but the compiler and types to build it', async t => {
+t.test('npm installs it from git, with nothing but the tools and libraries of the build', async t => {
   const repository = copySources(join(folder, 'repository'))
   // npm installs all development tools before it builds. Most have no part in that, and would take this test a minute.
   const manifest = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
     devDependencies: Record<string, string>
   }
+  const build = ['typescript-native', 'esbuild', 'preact', 'preact-iso', '@tanstack/virtual-core', 'uplot']
   const needed = Object.entries(manifest.devDependencies).filter(([name]) =>
-    name === 'typescript-native' || name.startsWith('@types/')
+    build.includes(name) || name.startsWith('@types/')
   )
   writeFileSync(
     join(repository, 'package.json'),
@@ -294,4 +295,5 @@ t.test('npm installs it from git, with nothing but the compiler and types to bui
     env: environment
   })
   t.match(stdout, /^\d+\.\d+\.\d+\n$/)
+  t.match(readFileSync(join(folder, 'from-git/node_modules/ringmq/dist/ui/index.html'), 'utf8'), /console\.js/)
 })
