@@ -5,7 +5,7 @@
 import { systemClock } from '../../../base/clock.ts'
 import { sleep } from '../../../client/timers.ts'
 
-const bytesPerMs = 48 * 2 ** 20 / 1000
+const bytesPerMs = 24 * 2 ** 20 / 1000
 /** An ordinary page of messages fits into this time's worth of bytes, and does not wait. */
 const burstMs = 200
 /** A fetch costs a broker about as much as sending this many bytes, even if it returns none. */
