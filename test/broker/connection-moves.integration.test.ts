@@ -18,14 +18,19 @@ async function open (t: Test, options: BrokerOptions): Promise<[Broker, RawClien
   await createTopic(clients[0]!, 'orders')
   await whenLed(clients[0]!, 'orders')
   // The page's own connection counts too.
-  while ((await values(broker, 'connections')).some(count => count < 3)) clients.push(await openClient(t, broker))
+  const isSpread = async (): Promise<boolean> => (await values(broker, 'thread_connections')).every(count => count >= 4)
+  while (!await isSpread()) clients.push(await openClient(t, broker))
+  t.equal((await values(broker, 'thread_connections')).length, 2)
   return [broker, clients]
 }
 
-/** Returns a metric's values, for most metrics one for each thread. */
+/** Returns a metric's value, or for `thread_NAME` that of each reactor thread. */
 async function values ({ address }: Broker, name: string): Promise<number[]> {
   const page = await (await fetch(`http://${address}/metrics`)).text()
-  return Array.from(page.matchAll(new RegExp(`^ringmq_${name}(?:\\{.*\\})? (\\d+)$`, 'gm')), ([, text]) => Number(text))
+  return Array.from(
+    page.matchAll(new RegExp(`^ringmq_${name}(?:\\{thread="\\d+"\\})? (\\d+)$`, 'gm')),
+    ([, text]) => Number(text)
+  )
 }
 
 async function load (clients: readonly RawClient[]): Promise<void> {
@@ -38,7 +43,7 @@ t.test('the connections of a partition gather on one thread', { skip }, async t 
   const [broker, clients] = await open(t, { io: 'auto' })
   await until(async () => {
     await load(clients)
-    return (await values(broker, 'connections')).some(count => count >= clients.length)
+    return (await values(broker, 'thread_connections')).some(count => count >= clients.length)
   })
   t.ok((await values(broker, 'connection_moves_total'))[0]! > 0)
   t.notOk(clients.some(client => client.isClosed))
