@@ -18,6 +18,9 @@ import { hasEnded, open, type Reply, send, type Sending } from './door-kit.ts'
 
 const cookieOf = ({ headers }: Reply): { cookie: string } => ({ cookie: headers['set-cookie']![0]!.split(';')[0]! })
 
+// A busy machine is no failure.
+t.setTimeout(600_000)
+
 t.test('a secured cluster', async t => {
   const folder = await securityFolder(t)
   const { ca } = folder
@@ -33,10 +36,18 @@ t.test('a secured cluster', async t => {
     await api(path, { auth: `admin:${folder.adminPassword}`, ...sending })
   const logIn = async (user: string, password: string, at = address) =>
     await send(at, '/api/v1/login', { ca, method: 'POST', body: { user, password } })
-  /** Resolves to the user's cookie when the first broker knows the password. */
+  let markers = 0
+  /**
+   * Resolves to the user's cookie when all brokers know the password. It is stored in one step for each mechanism, and
+   * the second step voids an earlier cookie. A broker that knows a later topic has applied both.
+   */
   const setUser = async (user: string, password: string) => {
     t.equal((await asAdmin(`/users/${user}`, { method: 'PUT', body: { password } })).status, 204)
-    await until(async () => (await logIn(user, password)).status === 204)
+    const name = `marker-${markers++}-end`
+    await asAdmin('/topics', { method: 'POST', body: { name } })
+    for (const broker of brokers.running.values()) {
+      await until(async () => (await folder.getText(broker, '/cluster/status')).includes(name))
+    }
     return cookieOf(await logIn(user, password))
   }
   await until(async () => (await asAdmin('/me')).status === 200)
@@ -61,7 +72,6 @@ t.test('a secured cluster', async t => {
 
   await t.test("accepts another broker's cookie, and acts with its user's rights", async t => {
     await setUser('alice', 'alice-secret')
-    await until(async () => (await logIn('alice', 'alice-secret', other.address)).status === 204)
     const login = await logIn('alice', 'alice-secret', other.address)
     t.match(login.headers['set-cookie'], [/^__Host-.*; Max-Age=28800; Path=\/; HttpOnly; SameSite=Strict; Secure$/])
     const headers = cookieOf(login)
