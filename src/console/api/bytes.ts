@@ -23,7 +23,7 @@ export function showBytes (bytes: Uint8Array, { as, truncate = Infinity }: Showi
   return { ...(as === 'json' && end === size ? jsonIn(text) : undefined) ?? { text }, ...facts }
 }
 
-/** JSON that is nested more deeply could exhaust the stack of whoever writes or reads the response. */
+/** Deeper JSON could exhaust the stack of the console when it responds, or of the client that parses it. */
 const depthMax = 100
 const isShallow = (value: unknown, depth = 0): boolean =>
   typeof value !== 'object' || value === null ||

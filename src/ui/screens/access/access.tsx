@@ -1,4 +1,4 @@
-/** Who may do what: users, ACLs, quotas, the explanation of a refusal, and the audit log. */
+/** Manages access: users, ACLs, quotas, the reason for a denial, and the audit log. */
 import type { VNode } from 'preact'
 import { Notice } from '../../components/basics.tsx'
 import { Page, Tabs } from '../../components/page.tsx'
