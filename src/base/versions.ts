@@ -18,7 +18,7 @@ export const protocolRange = { min: 1, max: 1 } as const
 export const levelFeature = 'ringmq.version'
 
 /** The feature levels that this program supports, both inclusive. */
-export const featureRange = { min: 1, max: 12 } as const
+export const featureRange = { min: 1, max: 13 } as const
 
 /**
  * From this level on, topics can have `ringmq.dedup`. Earlier versions cannot read what the replicas of such topics
@@ -59,6 +59,12 @@ export const journalLevel = 11
  */
 export const consoleLevel = 12
 
+/**
+ * From this level on, logs hold schedules, conditions, results, flows, tube limits and compressed waiting messages.
+ * Earlier versions would skip steps silently, and take rows in the new states for jobs or half messages.
+ */
+export const schedulesLevel = 13
+
 /** The level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -75,5 +81,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
   9: 'log compaction, log-append timestamps, and replication throttles',
   10: 'users, ACLs, quotas and several listeners',
   11: 'journals, through which partitions share their syncs',
-  12: 'the console, the HTTP API and alerts'
+  12: 'the console, the HTTP API and alerts',
+  13: 'schedules, conditions and chains, results and flows of jobs, limits of tubes'
 }
