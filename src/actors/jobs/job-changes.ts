@@ -24,7 +24,6 @@ type Change = { -readonly [Name in keyof JobColumns]?: JobColumns[Name] }
 
 export interface JobChangesOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
-  readonly featureLevel: () => number
 }
 
 /** Each method takes a job that has no log entry in flight, and marks it busy until the new entry is committed. */

@@ -9,6 +9,7 @@ import type { JobBodies } from './job-bodies.ts'
 import type { JobEntries } from './job-entries.ts'
 import type { JobHistories } from './job-histories.ts'
 import type { JobLimits } from './job-limits.ts'
+import type { JobResponses } from './job-responses.ts'
 import type { Reservations } from './reservations.ts'
 
 export interface JobParts {
@@ -19,6 +20,13 @@ export interface JobParts {
   readonly store: () => PendingStore
   readonly rows: () => Rows
   readonly dateMs: () => number
+  /** Returns the monotonic time, in milliseconds. */
+  readonly now: () => number
+  /** Returns the monotonic deadline of a reservation that begins now. */
+  readonly deadlineOf: (row: number) => number
+  /** Returns the cluster's feature level as this broker knows it. */
+  readonly featureLevel: () => number
+  readonly responses: JobResponses
   readonly entries: JobEntries
   readonly bodies: JobBodies
   readonly reservations: Reservations

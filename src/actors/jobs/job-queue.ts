@@ -12,52 +12,32 @@
  * ```
  * Reservation deadlines are kept only in memory. docs/guides/jobs.md explains the rules and the reasons for them.
  */
-import { Operation } from '../../base/domain/acl.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Message } from '../../base/effect.ts'
 import { featureRange } from '../../base/versions.ts'
-import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
-import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
-import type { Outbox, Reply, TimerId } from '../../runtime/actor.ts'
+import type { Outbox, TimerId } from '../../runtime/actor.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
 import type { PendingReads } from '../pending/reads.ts'
 import { Claims, type Claim, type ClaimOver, type JobAgain } from './claims.ts'
-import { finishOperation, JobAccess, type TubeRights } from './job-access.ts'
+import { JobAccess, type TubeRights } from './job-access.ts'
 import { JobBodies, type JobBodiesRead } from './job-bodies.ts'
 import { JobChanges } from './job-changes.ts'
+import { JobCommands } from './job-commands.ts'
 import { JobEntries } from './job-entries.ts'
 import { JobHistories } from './job-histories.ts'
 import { type JobLimits, jobLimitsOf } from './job-limits.ts'
+import { JobResponses } from './job-responses.ts'
 import { JobViews } from './job-views.ts'
-import {
-  isRepeatable,
-  reject,
-  type AbandonJobs,
-  type ClaimJob,
-  type ExtendJob,
-  type FindJob,
-  type FinishJob,
-  type FromClient,
-  type JobDone,
-  type JobMessage,
-  type JobRequest,
-  type JobsKicked,
-  type JobsPut,
-  type KickJobs,
-  type ListTubes
-} from './messages.ts'
+import { Kicks } from './kicks.ts'
+import { type FromClient, isRepeatable, type JobMessage, type JobsPut, reject } from './messages.ts'
 import { NewJobs, type NewJobsOptions, type Put } from './new-jobs.ts'
 import { Pauses } from './pauses.ts'
+import { Placement } from './placement.ts'
 import { Reservations } from './reservations.ts'
-import { type JobCounts, type Tube, Tubes } from './tubes.ts'
-import { OpenRequests } from './open-requests.ts'
+import { type JobCounts, Tubes } from './tubes.ts'
 
-/** The maximum number of jobs that a new leader sorts into their tubes in one event loop turn. */
-const rowsPerTurn = 65_536
-/** The maximum number of jobs that are kicked per turn. */
-const kicksPerTurn = 8192
 /** The maximum number of expired reservations that are ended per turn. */
 const overduePerTurn = 8192
 /** The longest time between two checks for due jobs, because the wall clock may jump. */
@@ -88,33 +68,26 @@ export interface JobQueueOptions extends JobSettings, Pick<NewJobsOptions, 'repl
   readonly reads: PendingReads
 }
 
-interface Kick {
-  readonly request: KickJobs
-  count: number
-  readonly from: 'buried' | 'delayed'
-}
-
 export class JobQueue {
+  /** The store reports the changes of its rows to this. */
+  readonly placement: Placement
   readonly #replica: PendingReplica
   readonly #busy: BusyRows
   readonly #access: JobAccess
   readonly #entries: JobEntries
   readonly #bodies: JobBodies
   readonly #reservations = new Reservations()
-  /** Responses that wait for ReadIndex, at most one for each request in flight. */
-  readonly #reads: ReadIndexQueue<() => void>
+  readonly #responses: JobResponses
   readonly #claims: Claims
   readonly #views: JobViews
   readonly #newJobs: NewJobs
   readonly #histories: JobHistories
   readonly #changes: JobChanges
+  readonly #commands: JobCommands
+  readonly #kicks: Kicks
   readonly #pauses: Pauses
   #store!: PendingStore
   #tubes!: Tubes<Claim>
-  /** The rows below this number have been sorted into their tubes. */
-  #placedEnd = 0
-  #isReady = false
-  readonly #open = new OpenRequests<JobRequest>()
   #now = 0
   #dateMs = 0
   /** The monotonic time at which the {@link JobsTime} timer fires. */
@@ -128,7 +101,7 @@ export class JobQueue {
     this.#access = new JobAccess(options.tubeRights)
     this.#entries = new JobEntries(replica, busy, () => this.#store.rows)
     this.#bodies = new JobBodies(replica, reads)
-    this.#reads = new ReadIndexQueue(replica)
+    const responses = this.#responses = new JobResponses(replica)
     this.#histories = new JobHistories(jobLimits.historiesMax)
     const parts = {
       replica,
@@ -139,29 +112,36 @@ export class JobQueue {
       rows: () => this.#store.rows,
       tubes: () => this.#tubes,
       dateMs: () => this.#dateMs,
+      now: () => this.#now,
+      deadlineOf: (row: number) => this.#now + this.#store.rows.jobs!.ttrMs(row),
+      featureLevel,
+      responses,
       entries: this.#entries,
       bodies: this.#bodies,
       reservations: this.#reservations,
-      confirm: this.#confirm.bind(this),
+      confirm: responses.confirm.bind(responses),
       histories: this.#histories
     }
-    this.#claims = new Claims({ ...parts, deadlineOf: row => this.#deadlineOf(row) })
-    this.#views = new JobViews(parts)
-    this.#changes = new JobChanges({ ...parts, featureLevel })
+    const claims = this.#claims = new Claims(parts)
+    const views = this.#views = new JobViews(parts)
+    const changes = this.#changes = new JobChanges(parts)
     const { state, limits } = options
     this.#newJobs = new NewJobs({
       ...parts,
       state,
       limits,
       respond: (put, out) => this.#respondToPut(put, out),
-      reject: (request, errorCode, out) => this.#reject(request, errorCode, out)
+      reject: (request, errorCode, out) => responses.reject(request, errorCode, out)
     })
-    this.#pauses = new Pauses({
+    const pauses = this.#pauses = new Pauses({
       ...parts,
       newJobs: this.#newJobs,
-      done: (request, isDone, out) => this.#done(request, isDone, out),
-      fail: (request, out) => this.#fail(request, out)
+      done: (request, isDone, out) => responses.done(request, isDone, out),
+      fail: (request, out) => responses.fail(request, out)
     })
+    const placement = this.placement = new Placement({ ...parts, claims, views, pauses })
+    this.#commands = new JobCommands({ ...parts, claims, changes, processDue: out => this.#processDue(out) })
+    this.#kicks = new Kicks({ ...parts, changes, placement })
   }
 
   /** The job counts of all tubes together, or undefined until the queue is ready. */
@@ -171,11 +151,11 @@ export class JobQueue {
 
   /** Whether no request is waiting for a response, not counting claims. */
   get isIdle (): boolean {
-    return this.#open.size === 0
+    return this.#responses.open.size === 0
   }
   /** Whether a put or a kick is in flight, whose outcome would be unknown after a change of leader. */
   get hasUnrepeatable (): boolean {
-    return !this.#open.all.every(isRepeatable)
+    return !this.#responses.open.all.every(isRepeatable)
   }
 
   /**
@@ -192,35 +172,29 @@ export class JobQueue {
   begin (store: PendingStore, out: Outbox): void {
     this.#store = store
     this.#tubes = new Tubes(store.rows)
-    this.#placedEnd = 0
     this.#views.begin()
     this.#placeRows(out)
   }
 
+  get #isReady (): boolean {
+    return this.placement.isComplete
+  }
+
   #placeRows (out: Outbox): void {
-    const { rows } = this.#store
-    const end = Math.min(rows.end, this.#placedEnd + rowsPerTurn)
-    for (let row = this.#placedEnd; row < end; row++) if (rows.state(row) !== 0) this.#place(row, out)
-    this.#placedEnd = end
-    this.#isReady = end === rows.end
+    this.placement.step(out)
     if (this.#isReady) this.#processDue(out)
     else out.timer<JobsBegin>(0, { kind: 'jobs-begin' })
   }
 
   /** Rejects all waiting requests, because the leader was deposed or the log was truncated. */
   stop (out: Outbox): void {
-    this.#isReady = false
-    this.#placedEnd = 0
+    this.placement.stop()
     this.#claims.stop(out)
-    // The outcome of a put or a kick is unknown, so its error must not invite an automatic retry.
-    for (const request of this.#open.takeAll()) {
-      reject(request, isRepeatable(request) ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.REQUEST_TIMED_OUT, out)
-    }
+    this.#responses.stop(out)
     this.#pauses.stop()
     this.#newJobs.stop()
     this.#entries.clear()
     this.#bodies.stop()
-    this.#reads.clear()
     this.#histories.clear()
     // A follower keeps no tubes.
     this.#tubes = new Tubes(this.#store.rows)
@@ -246,302 +220,32 @@ export class JobQueue {
       return reject(message, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
     }
     if (message.kind === 'claim-jobs') return this.#claims.take(message, out)
-    if (this.#open.size >= openMax) return reject(message, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
-    this.#open.add(message)
+    if (this.#responses.open.size >= openMax) return reject(message, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
+    this.#responses.open.add(message)
     switch (message.kind) {
       case 'put-jobs':
         return this.#newJobs.put(message, hasSpace, this.#dateMs, out)
       case 'claim-job':
-        return this.#claimOne(message, out)
+        return this.#commands.claim(message, out)
       case 'finish-job':
-        return this.#finish(message, out)
+        return this.#commands.finish(message, out)
       case 'extend-job':
-        return this.#extend(message, out)
+        return this.#commands.extend(message, out)
       case 'abandon-jobs':
-        return this.#abandon(message, out)
+        return this.#commands.abandon(message, out)
       case 'kick-jobs':
-        return this.#beginKick(message, out)
+        return this.#kicks.handle(message, out)
       case 'pause-tube':
         return this.#pauses.handle(message, out)
       default:
-        this.#read(message, out)
+        this.#views.handle(message, out)
     }
-  }
-
-  /** Delays a response that is true only if this replica still leads. */
-  #confirm (out: Outbox, respond: () => void): void {
-    this.#reads.add(respond, out)
-    out.turnEnd()
-  }
-
-  #serveReads (): void {
-    while (this.#reads.hasReady(this.#store.end)) this.#reads.take()()
-  }
-
-  #respond (request: JobRequest, reply: Reply, out: Outbox): void {
-    // If leadership was lost meanwhile, the request has already been rejected.
-    if (this.#open.delete(request)) out.tell(request.replyTo, reply)
   }
 
   #respondToPut ({ request, ids, known }: Put, out: Outbox): void {
-    if (request.kind === 'put-jobs') {
-      this.#respond(
-        request,
-        { kind: 'jobs-put', correlation: request.correlation, errorCode: ErrorCode.NONE, ids, known } as JobsPut,
-        out
-      )
-    } else this.#pauses.stored(request, out)
-  }
-
-  #read (request: FindJob | ListTubes, out: Outbox): void {
-    const read = (): void => this.#confirm(out, () => {
-      this.#views.respond(request, this.#now, this.#dateMs, out, reply => this.#respond(request, reply, out))
-    })
-    // A job leaves its tube's heap as soon as a change to it is in flight. Wait for the commit, or the search would
-    // reflect an uncommitted change.
-    const byState = request.kind === 'find-job' && request.id === 0 && request.state !== 'reserved'
-    const row = byState ? this.#tubes.find(request.tube)?.lastPicked(request.state) ?? -1 : -1
-    if (this.#busy.has(row)) this.#busy.wait(row, read)
-    else read()
-  }
-
-  /** @param isRepeated  whether an earlier request with the same token has already done it */
-  #done (request: JobRequest, isDone: boolean, out: Outbox, isRepeated = false): void {
-    const reply = (): void =>
-      this.#respond(
-        request,
-        {
-          kind: 'job-done',
-          correlation: request.correlation,
-          errorCode: ErrorCode.NONE,
-          isDone,
-          isRepeated
-        } as JobDone,
-        out
-      )
-    // A deposed leader may have stale state, so confirm leadership before reporting failure.
-    if (isDone) reply()
-    else this.#confirm(out, reply)
-  }
-
-  /** Returns the row of the request's job, or -1 if there is no such job or the client lacks the right. */
-  #rowOf (request: ClaimJob | FinishJob | ExtendJob, api: string, operation: Operation): number {
-    const { rows } = this.#store
-    const row = rows.find(request.id)
-    if (row === -1 || request.caller === undefined) return row
-    return this.#access.allows(request, api, operation, rows.jobs!.tube(row)) ? row : -1
-  }
-
-  #claimOne (request: ClaimJob, out: Outbox): void {
-    const { rows } = this.#store
-    const row = this.#rowOf(request, 'jobReserve', Operation.Read)
-    if (this.#busy.has(row)) return this.#busy.wait(row, () => this.#claimOne(request, out))
-    const isFree = row !== -1 && (rows.state(row) === RowState.job || rows.state(row) === RowState.buried)
-    if (isFree && !this.#replica.canAppend) return this.#fail(request, out)
-    this.#open.delete(request)
-    this.#claims.takeOne(request, isFree ? row : -1, out)
-  }
-
-  #finish (request: FinishJob, out: Outbox): void {
-    const { id, token, to } = request
-    const { rows, outcomes } = this.#store
-    const row = this.#rowOf(request, 'jobFinish', finishOperation(request))
-    // This may be the retry of a delete whose response was lost.
-    if (row === -1) {
-      return this.#repeated(
-        request,
-        to === 'deleted' && outcomes.of(id) !== undefined && outcomes.offsetOf(id) === token,
-        out
-      )
-    }
-    if (this.#busy.has(row)) return this.#busy.wait(row, () => this.#finish(request, out))
-    const jobs = rows.jobs!
-    const state = rows.state(row)
-    const isHeld = state === RowState.reserved
-    if (!isHeld && token !== 0) return this.#repeated(request, to !== 'deleted' && jobs.token(row) === token, out)
-    const isKick = !isHeld && to === 'ready'
-    if ((isHeld && jobs.token(row) !== token) || state === RowState.pause || (isKick && !this.#tubes.isKickable(row))) {
-      return this.#done(request, false, out)
-    }
-    if (!this.#replica.canAppend) return this.#fail(request, out)
-    const committed = (): void => this.#done(request, true, out)
-    if (to === 'deleted') this.#changes.delete(row, token, committed)
-    else this.#changes.move(row, request, committed)
-    out.turnEnd()
-  }
-
-  /** Responds to a request for a reservation that has ended. It succeeds only if its token ended the reservation. */
-  #repeated (request: FinishJob, isDone: boolean, out: Outbox): void {
-    const wasDone = isDone && request.token !== 0
-    this.#done(request, wasDone, out, wasDone)
-  }
-
-  #extend (request: ExtendJob, out: Outbox): void {
-    const row = this.#rowOf(request, 'jobFinish', Operation.Read)
-    if (this.#busy.has(row)) return this.#busy.wait(row, () => this.#extend(request, out))
-    const reservation = this.#reservations.of(row)
-    if (reservation?.token !== request.token || reservation.abandoned !== undefined) {
-      return this.#done(request, false, out)
-    }
-    this.#reservations.extend(reservation, this.#deadlineOf(row))
-    // The extension is valid only if this replica is still the leader: a new leader has its own deadline.
-    this.#confirm(out, () => {
-      const isHeld = this.#reservations.of(row) === reservation && reservation.abandoned === undefined
-      if (!isHeld || this.#busy.has(row)) return this.#extend(request, out)
-      // The worker counts its TTR from the response, however long the confirmation took.
-      this.#reservations.extend(reservation, this.#deadlineOf(row))
-      this.#done(request, true, out)
-    })
-  }
-
-  #beginKick (request: KickJobs, out: Outbox): void {
-    const tube = this.#tubes.find(request.tube)
-    // A kick goes to delayed jobs only if none is buried, so wait if every buried job has a change in flight.
-    const row = tube?.buried.count === 0 ? tube.lastPicked('buried') : -1
-    if (this.#busy.has(row)) this.#busy.wait(row, () => this.#beginKick(request, out))
-    else this.#kick({ request, count: 0, from: tube?.counts.buried === 0 ? 'delayed' : 'buried' }, out)
-  }
-
-  /** Kicks a limited number of jobs per turn, because there may be millions. */
-  #kick (kick: Kick, out: Outbox): void {
-    const { request } = kick
-    const wanted = Math.min(kicksPerTurn, request.limit - kick.count)
-    const heap = this.#tubes.find(request.tube)?.[kick.from]
-    if (kick.count === 0 && !this.#replica.canAppend) return this.#fail(request, out)
-    let open = 0
-    let busy = -1
-    for (let row = heap?.first ?? -1; row !== -1 && open < wanted && this.#replica.canAppend; row = heap!.first) {
-      if (this.#busy.has(row)) {
-        this.#setAside(row)
-        busy = row
-        continue
-      }
-      open++
-      this.#changes.kick(row, () => {
-        kick.count++
-        if (--open === 0) this.#kick(kick, out)
-      })
-    }
-    if (open > 0) out.turnEnd()
-    else if (busy !== -1) this.#busy.wait(busy, () => this.#kick(kick, out))
-    else {
-      this.#confirm(
-        out,
-        () =>
-          this.#respond(
-            request,
-            {
-              kind: 'jobs-kicked',
-              correlation: request.correlation,
-              errorCode: ErrorCode.NONE,
-              count: kick.count
-            } as JobsKicked,
-            out
-          )
-      )
-    }
-  }
-
-  /**
-   * Releases the jobs of a lost worker. The response waits for the commit, so the request is retried if the leader
-   * changes first.
-   */
-  #abandon (request: AbandonJobs, out: Outbox): void {
-    for (const token of request.tokens) {
-      this.#reservations.abandon(token, request.postpone === true ? 'postponed' : 'lost')
-      this.#claims.abandon(token, out)
-    }
-    this.#processDue(out)
-    const held = request.tokens.flatMap(token => this.#reservations.with(token))
-    // Confirm leadership, because a newer leader would not know that the worker is gone.
-    if (held.length === 0) return this.#confirm(out, () => this.#done(request, true, out))
-    const inFlight = held.filter(({ row }) => this.#busy.has(row))
-    let open = inFlight.length
-    if (open === 0) this.#fail(request, out)
-    for (const { row } of inFlight) {
-      this.#busy.wait(row, () => {
-        if (--open === 0) this.#abandon(request, out)
-      })
-    }
-  }
-
-  /** Rejects a request because the leader cannot append now. A retry reaches either this leader or its successor. */
-  #fail (request: JobRequest, out: Outbox): void {
-    this.#reject(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
-  }
-
-  #reject (request: JobRequest, errorCode: number, out: Outbox): void {
-    this.#open.delete(request)
-    reject(request, errorCode, out)
-  }
-
-  /** Takes a job with a log entry in flight out of its tube's heap, so that it is not picked until that is applied. */
-  #setAside (row: number): void {
-    this.#tubes.pick(row)
-    this.#busy.wait(row, (outcome, out) => {
-      if (outcome === undefined) this.#place(row, out)
-    })
-  }
-
-  // ---- callbacks of the store
-
-  /** Called when a job was added or changed, before the requests that wait for it are resumed. */
-  set (row: number, out: Outbox): void {
-    // A new leader is still sorting rows into tubes, and will reach this row later.
-    if (!this.#isReady && row >= this.#placedEnd) return
-    const isNew = this.#tubes.isNew(row)
-    const tube = this.#place(row, out)
-    if (isNew && tube.pause !== row) tube.totals.put++
-  }
-
-  ended (row: number, id: number, out: Outbox): void {
-    this.#bodies.forget(id)
-    this.#histories.delete(id)
-    this.#reservations.end(row)
-    const tube = this.#tubes.end(row)
-    if (tube === undefined) return
-    if (tube.pause === row) {
-      tube.pause = -1
-      tube.pauseMs = 0
-      this.#tubes.time(tube)
-      this.#claims.markReady(tube, out)
-    }
-    this.#tubes.drop(tube)
-  }
-
-  /**
-   * Whether the store may give a job another row number. It may if only its tube's heap refers to the job by number.
-   */
-  canMove (row: number): boolean {
-    if (!this.#isReady) return this.#placedEnd === 0
-    return this.#tubes.isInOrder(row) && !this.#views.isReading
-  }
-
-  /** Called when the store has moved a job to another row number. `from` is now free. */
-  moved (from: number, to: number): void {
-    if (this.#isReady) this.#tubes.move(from, to)
-  }
-
-  /** Called when the store uses fewer row numbers than before. */
-  shrunk (): void {
-    if (this.#isReady) this.#tubes.resize()
-  }
-
-  #place (row: number, out: Outbox): Tube<Claim> {
-    const { rows } = this.#store
-    const state = rows.state(row)
-    if (state === RowState.reserved) {
-      this.#reservations.set(row, rows.id(row), rows.jobs!.token(row), this.#deadlineOf(row))
-    } else this.#reservations.end(row)
-    const tube = this.#tubes.put(row, this.#dateMs)
-    if (state === RowState.job) this.#claims.markReady(tube, out)
-    else if (state === RowState.pause) this.#pauses.seen(rows.id(row))
-    return tube
-  }
-
-  /** Returns the monotonic deadline of a reservation that begins now. */
-  #deadlineOf (row: number): number {
-    return this.#now + this.#store.rows.jobs!.ttrMs(row)
+    if (request.kind !== 'put-jobs') return this.#pauses.stored(request, out)
+    const reply: JobsPut = { kind: 'jobs-put', correlation: request.correlation, errorCode: ErrorCode.NONE, ids, known }
+    this.#responses.send(request, reply, out)
   }
 
   // ---- turns and time
@@ -550,7 +254,7 @@ export class JobQueue {
   advance (out: Outbox): void {
     if (!this.#isReady) return
     this.#newJobs.advance(this.#store.end, out)
-    this.#serveReads()
+    this.#responses.serveConfirmed(this.#store.end)
     this.#processDue(out)
   }
 
@@ -564,13 +268,13 @@ export class JobQueue {
       this.#newJobs.flush(this.#dateMs, out)
       this.#entries.flush(this.#dateMs, out)
     }
-    this.#serveReads()
+    this.#responses.serveConfirmed(this.#store.end)
   }
 
   received (message: JobEvent, out: Outbox): void {
     switch (message.kind) {
       case 'jobs-begin':
-        if (!this.#isReady && this.#placedEnd > 0) this.#placeRows(out)
+        if (this.placement.isRunning) this.#placeRows(out)
         break
       case 'job-bodies-read':
         this.#bodies.received(message)
@@ -580,7 +284,7 @@ export class JobQueue {
         break
       case 'job-again':
         if (this.#isReady && this.#store.rows.find(message.id) === message.row && !this.#busy.has(message.row)) {
-          this.#place(message.row, out)
+          this.placement.place(message.row, out)
         }
         break
       case 'jobs-time':

@@ -9,6 +9,7 @@ import { jobBytes } from './job-bodies.ts'
 import { noHistory } from './job-histories.ts'
 import { allTubesMax } from './job-limits.ts'
 import type { JobParts } from './job-parts.ts'
+import { findJob } from './job-rows.ts'
 import type { FindJob, JobFound, JobState, ListTubes, SeenJob, TubeCounts, TubesListed, UseTubes } from './messages.ts'
 import type { Tube, Tubes } from './tubes.ts'
 
@@ -82,7 +83,25 @@ export class JobViews {
     }
   }
 
-  respond (request: FindJob | ListTubes, now: number, dateMs: number, out: Outbox, done: (reply: Reply) => void): void {
+  handle (request: FindJob | ListTubes, out: Outbox): void {
+    const { busy, tubes, responses, now, dateMs } = this.#options
+    const done = (reply: Reply): void => responses.send(request, reply, out)
+    const read = (): void => responses.confirm(out, () => this.#respond(request, now(), dateMs(), out, done))
+    // A job leaves its tube's heap as soon as a change to it is in flight. Wait for the commit, or the search would
+    // reflect an uncommitted change.
+    const byState = request.kind === 'find-job' && request.id === 0 && request.state !== 'reserved'
+    const row = byState ? tubes().find(request.tube)?.lastPicked(request.state) ?? -1 : -1
+    if (busy.has(row)) busy.wait(row, read)
+    else read()
+  }
+
+  #respond (
+    request: FindJob | ListTubes,
+    now: number,
+    dateMs: number,
+    out: Outbox,
+    done: (reply: Reply) => void
+  ): void {
     if (request.kind === 'find-job') return this.#find(request, now, dateMs, out, done)
     this.#expire(now)
     const { tube: name, limit, correlation } = request
@@ -107,10 +126,10 @@ export class JobViews {
     const { id, tube, state, limit, withBody, correlation } = request
     const { store, bodies, histories, access } = this.#options
     const { rows } = store()
-    const row = rows.find(id)
+    const row = findJob(rows, id)
     const found = id === 0
       ? this.#first(tube, state, limit)
-      : row === -1 || rows.state(row) === RowState.pause ||
+      : row === -1 ||
           !access.allows(request, 'jobFind', withBody ? Operation.Read : Operation.Describe, rows.jobs!.tube(row))
       ? []
       : [row]

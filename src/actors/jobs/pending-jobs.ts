@@ -71,13 +71,13 @@ export class PendingJobs extends Pending {
 
   set (row: number): void {
     if (!this.#isServing) return
-    this.#queue.set(row, this.out)
+    this.#queue.placement.set(row, this.out)
     this.busy.free(row, this.out)
   }
 
   ended (row: number, id: number, outcome: PendingStatus): void {
     if (!this.#isServing) return
-    this.#queue.ended(row, id, this.out)
+    this.#queue.placement.ended(row, id, this.out)
     this.busy.free(row, this.out, outcome)
   }
 
@@ -101,9 +101,9 @@ export class PendingJobs extends Pending {
   protected compact (out: Outbox): void {
     // During a leadership transfer the queue is not told of changes to rows, so they must not be renumbered.
     if (this.isReady && !this.#isServing) return
-    const queue = this.#queue
-    this.moveRows({ canMove: row => queue.canMove(row), moved: (from, to) => queue.moved(from, to) }, out)
-    queue.shrunk()
+    const { placement } = this.#queue
+    this.moveRows({ canMove: row => placement.canMove(row), moved: (from, to) => placement.moved(from, to) }, out)
+    placement.shrunk()
   }
 
   protected override stop (out: Outbox): void {

@@ -1,0 +1,124 @@
+/**
+ * Serves the requests that name a job by its id, or a reservation by its token. A request for a job with an entry in
+ * flight waits for that entry, and then starts again.
+ */
+import { Operation } from '../../base/domain/acl.ts'
+import { RowState } from '../../pending/rows.ts'
+import type { Outbox } from '../../runtime/actor.ts'
+import type { Claim, Claims } from './claims.ts'
+import { finishOperation } from './job-access.ts'
+import type { JobChanges } from './job-changes.ts'
+import type { JobParts } from './job-parts.ts'
+import { findJob } from './job-rows.ts'
+import type { AbandonJobs, ClaimJob, ExtendJob, FinishJob } from './messages.ts'
+import type { Tubes } from './tubes.ts'
+
+export interface JobCommandsOptions extends JobParts {
+  readonly tubes: () => Tubes<Claim>
+  readonly claims: Claims
+  readonly changes: JobChanges
+  /** Ends the reservations whose deadlines have passed. */
+  readonly processDue: (out: Outbox) => void
+}
+
+export class JobCommands {
+  readonly #options: JobCommandsOptions
+
+  constructor (options: JobCommandsOptions) {
+    this.#options = options
+  }
+
+  claim (request: ClaimJob, out: Outbox): void {
+    const { replica, busy, claims, responses } = this.#options
+    const rows = this.#options.rows()
+    const row = this.#rowOf(request, 'jobReserve', Operation.Read)
+    if (busy.has(row)) return busy.wait(row, () => this.claim(request, out))
+    const isFree = row !== -1 && (rows.state(row) === RowState.job || rows.state(row) === RowState.buried)
+    if (isFree && !replica.canAppend) return responses.fail(request, out)
+    responses.open.delete(request)
+    claims.takeOne(request, isFree ? row : -1, out)
+  }
+
+  finish (request: FinishJob, out: Outbox): void {
+    const { replica, busy, store, tubes, changes, responses } = this.#options
+    const { id, token, to } = request
+    const { rows, outcomes } = store()
+    const row = this.#rowOf(request, 'jobFinish', finishOperation(request))
+    // This may be the retry of a delete whose response was lost.
+    if (row === -1) {
+      const isDone = to === 'deleted' && outcomes.of(id) !== undefined && outcomes.offsetOf(id) === token
+      return this.#repeated(request, isDone, out)
+    }
+    if (busy.has(row)) return busy.wait(row, () => this.finish(request, out))
+    const jobs = rows.jobs!
+    const state = rows.state(row)
+    const isHeld = state === RowState.reserved
+    if (!isHeld && token !== 0) return this.#repeated(request, to !== 'deleted' && jobs.token(row) === token, out)
+    const isKick = !isHeld && to === 'ready'
+    if ((isHeld && jobs.token(row) !== token) || (isKick && !tubes().isKickable(row))) {
+      return responses.done(request, false, out)
+    }
+    if (!replica.canAppend) return responses.fail(request, out)
+    const committed = (): void => responses.done(request, true, out)
+    if (to === 'deleted') changes.delete(row, token, committed)
+    else changes.move(row, request, committed)
+    out.turnEnd()
+  }
+
+  extend (request: ExtendJob, out: Outbox): void {
+    const { busy, reservations, responses, deadlineOf } = this.#options
+    const row = this.#rowOf(request, 'jobFinish', Operation.Read)
+    if (busy.has(row)) return busy.wait(row, () => this.extend(request, out))
+    const reservation = reservations.of(row)
+    if (reservation?.token !== request.token || reservation.abandoned !== undefined) {
+      return responses.done(request, false, out)
+    }
+    reservations.extend(reservation, deadlineOf(row))
+    // The extension is valid only if this replica is still the leader: a new leader has its own deadline.
+    responses.confirm(out, () => {
+      const isHeld = reservations.of(row) === reservation && reservation.abandoned === undefined
+      if (!isHeld || busy.has(row)) return this.extend(request, out)
+      // The worker counts its TTR from the response, however long the confirmation took.
+      reservations.extend(reservation, deadlineOf(row))
+      responses.done(request, true, out)
+    })
+  }
+
+  /**
+   * Releases the jobs of a lost worker. The response waits for the commit, so the request is retried if the leader
+   * changes first.
+   */
+  abandon (request: AbandonJobs, out: Outbox): void {
+    const { busy, reservations, claims, responses, processDue } = this.#options
+    for (const token of request.tokens) {
+      reservations.abandon(token, request.postpone === true ? 'postponed' : 'lost')
+      claims.abandon(token, out)
+    }
+    processDue(out)
+    const held = request.tokens.flatMap(token => reservations.with(token))
+    // Confirm leadership, because a newer leader would not know that the worker is gone.
+    if (held.length === 0) return responses.confirm(out, () => responses.done(request, true, out))
+    const inFlight = held.filter(({ row }) => busy.has(row))
+    let open = inFlight.length
+    if (open === 0) responses.fail(request, out)
+    for (const { row } of inFlight) {
+      busy.wait(row, () => {
+        if (--open === 0) this.abandon(request, out)
+      })
+    }
+  }
+
+  /** Returns the row of the request's job, or -1 if there is no such job or the client lacks the right. */
+  #rowOf (request: ClaimJob | FinishJob | ExtendJob, api: string, operation: Operation): number {
+    const rows = this.#options.rows()
+    const row = findJob(rows, request.id)
+    if (row === -1 || request.caller === undefined) return row
+    return this.#options.access.allows(request, api, operation, rows.jobs!.tube(row)) ? row : -1
+  }
+
+  /** Responds to a request for a reservation that has ended. It succeeds only if its token ended the reservation. */
+  #repeated (request: FinishJob, isDone: boolean, out: Outbox): void {
+    const wasDone = isDone && request.token !== 0
+    this.#options.responses.done(request, wasDone, out, wasDone)
+  }
+}
