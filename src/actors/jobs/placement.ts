@@ -70,7 +70,7 @@ export class Placement {
     if (state !== RowState.reserved) reservations.end(row)
     switch (state) {
       case RowState.job: {
-        const tube = tubes().put(row, dateMs())
+        const tube = tubes().put(row, dateMs())!
         claims.markReady(tube, out)
         return tube
       }

@@ -5,6 +5,7 @@
  *   ready     by priority, then id      claimed by workers
  *   delayed   by due time               ready when due
  *   buried    by time of burial         kicked by a client
+ *   blocked   by due time, then id      placed again when its children have finished
  * ```
  * {@link Tubes.put} places a job according to its row. A job with an entry in flight is in no heap, so it cannot be
  * picked.
@@ -22,7 +23,7 @@ const duePerTurn = 8192
 const sizeMin = 64
 
 /** The status of a job in its tube. 0 means that the job is not in a tube yet. */
-const JobStatus = { pause: 1, ready: 2, urgent: 3, delayed: 4, buried: 5, reserved: 6 } as const
+const JobStatus = { pause: 1, ready: 2, urgent: 3, delayed: 4, buried: 5, blocked: 6, reserved: 7 } as const
 /** A flag that is added to a job's status while the job is out of its heap, because a change to it is in flight. */
 const picked = 8
 
@@ -30,14 +31,14 @@ const picked = 8
 const isReady = (status: number): boolean => status % picked === JobStatus.ready || status % picked === JobStatus.urgent
 
 /** `ready` includes the `urgent` jobs. */
-export type JobCounts = Readonly<Record<'urgent' | 'ready' | 'delayed' | 'buried' | 'reserved', number>>
+export type JobCounts = Readonly<Record<'urgent' | 'ready' | 'delayed' | 'buried' | 'blocked' | 'reserved', number>>
 
 /** A count for each {@link JobStatus}. A plain array, as a typed one costs three times the memory. */
-const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0]
+const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0, 0]
 
 function countsOf (byStatus: readonly number[]): JobCounts {
-  const [, , plain = 0, urgent = 0, delayed = 0, buried = 0, reserved = 0] = byStatus
-  return { urgent, ready: plain + urgent, delayed, buried, reserved }
+  const [, , plain = 0, urgent = 0, delayed = 0, buried = 0, blocked = 0, reserved = 0] = byStatus
+  return { urgent, ready: plain + urgent, delayed, buried, blocked, reserved }
 }
 
 export class Tube<Waiter> implements HeapItem {
@@ -50,6 +51,7 @@ export class Tube<Waiter> implements HeapItem {
   readonly ready: IndexHeap
   readonly delayed: IndexHeap
   readonly buried: IndexHeap
+  readonly blocked: IndexHeap
   /** The tube's job counts by {@link JobStatus}, including picked jobs. */
   readonly #counts = noCounts()
   /** The row that was picked last from each heap. */
@@ -72,6 +74,7 @@ export class Tube<Waiter> implements HeapItem {
     this.ready = heap('priority')
     this.delayed = heap('due')
     this.buried = heap('due')
+    this.blocked = heap('due')
   }
 
   count (status: number, change: number): void {
@@ -95,7 +98,13 @@ export class Tube<Waiter> implements HeapItem {
   }
 }
 
+export interface TubesOptions {
+  /** Whether a job that is neither reserved nor buried must be held back. Put the job again when this changes. */
+  readonly isBlocked?: (row: number) => boolean
+}
+
 export class Tubes<Waiter> {
+  readonly #isBlocked: TubesOptions['isBlocked']
   readonly #rows: Rows
   readonly #jobs: JobTable
   readonly #places = new Places()
@@ -112,7 +121,8 @@ export class Tubes<Waiter> {
   readonly #byPriority: IndexOrder
   readonly #byDue: IndexOrder
 
-  constructor (rows: Rows) {
+  constructor (rows: Rows, { isBlocked }: TubesOptions = {}) {
+    this.#isBlocked = isBlocked
     this.#rows = rows
     const jobs = this.#jobs = rows.jobs!
     this.#byPriority = (a, b) => {
@@ -174,11 +184,19 @@ export class Tubes<Waiter> {
     return (this.#statuses[row] ?? 0) === 0
   }
 
-  /** Places a job according to the state in its row, and returns its tube. */
-  put (row: number, dateMs: number): Tube<Waiter> {
+  /**
+   * Places a job according to the state in its row, and returns its tube. A row that is neither an unfinished job nor a
+   * pause belongs to no tube, and leaves the one that it was in.
+   */
+  put (row: number, dateMs: number): Tube<Waiter> | undefined {
     const wasReady = isReady(this.#statuses[row]!)
-    const tube = this.end(row) ?? this.#enter(row)
+    const left = this.end(row)
     const status = this.#statusOf(row, dateMs)
+    if (status === 0) {
+      if (left !== undefined) this.drop(left)
+      return undefined
+    }
+    const tube = left ?? this.#enter(row)
     this.#statuses[row] = status
     if (isReady(status) && !wasReady) this.#readySince[row] = dateMs / 1000
     this.#count(tube, status, 1)
@@ -219,14 +237,15 @@ export class Tubes<Waiter> {
     return tube
   }
 
-  /** Whether the job is in a heap: it is ready, delayed or buried, and not picked. */
+  /** Whether the job is in a heap: it is ready, delayed, buried or blocked, and not picked. */
   isInOrder (row: number): boolean {
     const status = this.#statuses[row] ?? 0
-    return status >= JobStatus.ready && status <= JobStatus.buried
+    return status >= JobStatus.ready && status <= JobStatus.blocked
   }
 
-  /** Updates the row number of a job for which {@link isInOrder} is true. */
+  /** Updates the row number of a job for which {@link isInOrder} is true, or of a row that is in no tube. */
   move (from: number, to: number): void {
+    if (this.isNew(from)) return
     this.#heapOf(this.#byNumber.get(this.#tubeOf[from]!)!, this.#statuses[from]!)!.replace(from, to)
     for (const column of [this.#statuses, this.#tubeOf, this.#readySince]) column[to] = column[from]!
     this.#statuses[from] = 0
@@ -237,6 +256,11 @@ export class Tubes<Waiter> {
     let since = Infinity
     for (const row of ready.some(rowsMax)) since = Math.min(since, this.#readySince[row]!)
     return since === Infinity ? 0 : Math.max(0, dateMs - 1000 * since)
+  }
+
+  /** Whether the job is held back by {@link TubesOptions.isBlocked}. */
+  isBlocked (row: number): boolean {
+    return this.#statuses[row]! % picked === JobStatus.blocked
   }
 
   /** Whether the job is delayed or buried. */
@@ -287,11 +311,13 @@ export class Tubes<Waiter> {
     if (state === RowState.pause) return JobStatus.pause
     if (state === RowState.reserved) return JobStatus.reserved
     if (state === RowState.buried) return JobStatus.buried
+    if (state !== RowState.job) return 0
+    if (this.#isBlocked?.(row) === true) return JobStatus.blocked
     if (this.#rows.due(row) > dateMs) return JobStatus.delayed
     return this.#jobs.priority(row) < urgentBelow ? JobStatus.urgent : JobStatus.ready
   }
 
-  #heapOf ({ ready, delayed, buried }: Tube<Waiter>, status: number): IndexHeap | undefined {
+  #heapOf ({ ready, delayed, buried, blocked }: Tube<Waiter>, status: number): IndexHeap | undefined {
     switch (status) {
       case JobStatus.ready:
       case JobStatus.urgent:
@@ -300,6 +326,8 @@ export class Tubes<Waiter> {
         return delayed
       case JobStatus.buried:
         return buried
+      case JobStatus.blocked:
+        return blocked
       default:
         return undefined
     }
