@@ -407,7 +407,8 @@ export class JobQueue {
         `job ${id} is reserved: only its worker can finish it, with the job that reserve returned instead of the id`
       )
     }
-    const isDone = job !== undefined && from.includes(job.state) && await this.#storage.finish(job, undefined, outcome)
+    const isDone = job !== undefined && from.some(state => state === job.state) &&
+      await this.#storage.finish(job, undefined, outcome)
     if (!isDone) {
       throw new RingMQError(
         'NOT_FOUND',

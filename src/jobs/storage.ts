@@ -19,26 +19,22 @@
  *
  * The storage owns the clock, because processes that share jobs must agree on the time. A sweep therefore takes no time
  * as an argument, and returns a duration.
+ *
+ * Results, flows, limits and schedules are optional (storage-features.ts). A storage has a feature if it has the
+ * feature's methods. Otherwise the queue throws `NOT_SUPPORTED`, and never passes the feature's options to the storage.
+ *
+ * Objects that a storage returns omit the optional fields that do not apply, rather than setting them to undefined.
  */
+import type { NewJob } from './new-job.ts'
+import type { FlowStorage, LimitStorage, ResultStorage, ScheduleStorage } from './storage-features.ts'
+
+export type { NewJob }
 
 /**
  * The state of a job between `put` and `delete`: waiting for its delay, waiting for a worker, held by a worker, or set
  * aside.
  */
 export type JobState = 'delayed' | 'ready' | 'reserved' | 'buried'
-
-/** A new job, as the queue passes it to its storage. */
-export interface NewJob {
-  readonly topic: string
-  readonly body: Buffer
-  /** Jobs with lower values are reserved first. */
-  readonly priority: number
-  readonly delayMs: number
-  /** The time to run: how long a worker may hold the job without touching it. */
-  readonly ttrMs: number
-  /** An idempotency key. While the topic has a job with this key, in any state, no other job with it is stored. */
-  readonly uniqueId?: string | undefined
-}
 
 /** Identifies a job. The key includes the topic, because a storage may keep each topic in a separate place. */
 export interface JobKey {
@@ -63,27 +59,41 @@ export interface StoredJob extends JobKey {
    * has therefore failed `attempts - 1 - crashes` times. Undefined if the storage does not count crashes.
    */
   readonly crashes?: number | undefined
+  /** The fairness key that the job was put with. */
+  readonly key?: string | undefined
+  /** True if the job's result will be stored, because it was put with `keep` or is a child in a flow. */
+  readonly keepsResult?: boolean | undefined
 }
 
 /** A job that was inspected without reserving it. */
 export interface SeenJob extends StoredJob {
-  readonly state: JobState
+  /** A job of a flow is `blocked` while it waits for its children, even if it also has a delay. */
+  readonly state: JobState | 'blocked'
   /**
    * The time until a delayed job is due or a reservation expires. It is 0 in other states, and once the time has
    * passed.
    */
   readonly remainingMs: number
+  /** Why the job last failed: the `error` of a release or burial, or a fixed text after an expired TTR. */
+  readonly lastError?: string | undefined
+  /** The id of the job's parent in a flow. */
+  readonly parent?: number | undefined
 }
 
 /**
  * The state that a job moves to. Without `priority`, the job keeps its current one. A job that leaves the buried state
  * starts again with no attempts and no crashes.
  *
- * `postpone` refunds the attempt of the reservation. It has no effect on a job that is not reserved. `error` says why
- * a task's handler failed. Brokers show it in their console, and the other storages ignore it.
+ * `postpone` refunds the attempt of the reservation. It has no effect on a job that is not reserved.
+ *
+ * `error` (1 to 256 bytes) becomes the job's last error. Without it the job keeps the one it has, also when it is
+ * kicked or postponed.
+ *
+ * `deleted` with a token completes the job. `result` (at most 64 KiB) is stored if the job keeps its result, and is
+ * ignored otherwise. `isResultDropped` says that the handler returned a result that cannot be stored.
  */
 export type Outcome =
-  { readonly to: 'deleted' } |
+  { readonly to: 'deleted', readonly result?: Buffer | undefined, readonly isResultDropped?: boolean | undefined } |
   { readonly to: 'buried', readonly priority?: number | undefined, readonly error?: string | undefined } |
   {
     readonly to: 'ready'
@@ -93,13 +103,18 @@ export type Outcome =
     readonly error?: string | undefined
   }
 
-/** How many jobs are in each state. */
-export type JobCounts = Readonly<Record<JobState, number>>
+/** How many jobs are in each state. Finished jobs whose results are kept do not count. */
+export interface JobCounts extends Readonly<Record<JobState, number>> {
+  /** The jobs that wait for their children, and are counted in no other state. It is omitted if there are none. */
+  readonly blocked?: number | undefined
+  /** How many of the blocked jobs have a buried descendant. It is omitted if there are none. */
+  readonly failed?: number | undefined
+}
 
 /**
  * The place where a queue keeps its jobs. Programs pass a storage to `new JobQueue()`, and need not call it themselves.
  */
-export interface JobStorage {
+export interface JobStorage extends Partial<ResultStorage & FlowStorage & LimitStorage & ScheduleStorage> {
   /** Whether other processes may put jobs too, so that waiting workers must poll the storage. */
   readonly isShared: boolean
   /**
@@ -136,25 +151,34 @@ export interface JobStorage {
    * Ends a reservation, or moves an unreserved job.
    *
    * @param token  the token of the reservation, or undefined if the job must not be reserved
-   * @returns false if nothing has changed, because the reservation has ended or the job is reserved or gone
+   * @returns false if nothing has changed, because the reservation has ended or the job is reserved, finished
+   *   or gone
    */
   finish(job: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean>
-  /** Restarts the TTR of a reservation. @returns false if the reservation has ended */
-  extend(job: JobKey, token: string): Promise<boolean>
+  /**
+   * Restarts the TTR of a reservation.
+   *
+   * @param progress  1 to 1024 bytes that replace the job's progress until the reservation ends. Without it, the
+   *   progress stays. Only storages with results receive it, and it need not be durable.
+   * @returns false if the reservation has ended
+   */
+  extend(job: JobKey, token: string, progress?: Buffer): Promise<boolean>
   /**
    * Makes the jobs of these topics ready whose delay or TTR has expired, at most `sweepJobsMax` in one call. An expired
-   * TTR counts as a crash.
+   * TTR counts as a crash, and sets the last error to `expiredText`. The sweep also ticks the schedules of these
+   * topics, and removes expired results.
    *
-   * @returns the milliseconds until the next sweep is needed: 0 to call again now, or Infinity if no job has a deadline
+   * @returns the milliseconds until the next sweep is needed or a rate limit admits another job: 0 to call again now,
+   *   or Infinity if nothing has a deadline
    */
   sweep(topics: readonly string[]): Promise<number>
 
-  /** Returns a job by its id; undefined if there is none. */
+  /** Returns a job by its id; undefined if there is none, or if it is finished and only its result is kept. */
   find(id: number): Promise<SeenJob | undefined>
   /**
    * Returns the jobs that will leave this state first: ready jobs in claim order, delayed and reserved jobs by
    * deadline, and buried jobs by id or by time of burial. It may return fewer than `count`, but at least one if any
-   * exists.
+   * exists. Blocked jobs are in none of these states, and keys and limits need not affect the order.
    */
   first(topic: string, state: JobState, count: number): Promise<SeenJob[]>
   /** Counts the jobs of the given topic, or of all topics. Topics without jobs are omitted. */
@@ -163,6 +187,9 @@ export interface JobStorage {
 
 /** Limits the jobs per sweep, because a sweep blocks the storage's other users. */
 export const sweepJobsMax = 1000
+
+/** The last error of a job whose reservation has expired. */
+export const expiredText = 'the time to run (TTR) expired'
 
 /** Whether a call of `finish` gives the attempt back. */
 export const isPostponed = (token: string | undefined, outcome: Outcome): boolean =>

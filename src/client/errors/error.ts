@@ -31,6 +31,7 @@ export type RingMQErrorCode =
   'NOT_RESERVED' |
   'TOO_MANY_ATTEMPTS' |
   'QUEUE_FULL' |
+  'NOT_SUPPORTED' |
   'UNAVAILABLE' |
   'STORAGE_FAILED' |
   'ECONNREFUSED' |
@@ -81,6 +82,7 @@ export type RingMQErrorCode =
  * | `NOT_RESERVED` | the job's time to run (TTR) expired, so another worker may have it |
  * | `TOO_MANY_ATTEMPTS` | a job was started repeatedly, but never finished or failed |
  * | `QUEUE_FULL` | the storage accepts no more jobs |
+ * | `NOT_SUPPORTED` | the job storage lacks the feature, which the message names |
  * | `UNAVAILABLE` | the storage is currently unreachable |
  * | `STORAGE_FAILED` | the storage cannot be used |
  *

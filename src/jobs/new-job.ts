@@ -1,0 +1,16 @@
+/** A new job, as the queue passes it to its storage. */
+export interface NewJob {
+  readonly topic: string
+  readonly body: Buffer
+  /** Jobs with lower values are reserved first. */
+  readonly priority: number
+  readonly delayMs: number
+  /** The time to run: how long a worker may hold the job without touching it. */
+  readonly ttrMs: number
+  /** An idempotency key. While the topic has a job with this key, in any state, no other job with it is stored. */
+  readonly uniqueId?: string | undefined
+  /** The fairness key, such as a tenant. Only storages with limits receive it. */
+  readonly key?: string | undefined
+  /** How long the job's result is kept after its completion. Only storages with results receive it, and never 0. */
+  readonly keepMs?: number | undefined
+}
