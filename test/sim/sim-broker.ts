@@ -98,6 +98,8 @@ export class SimBroker {
   readonly #config: BrokerConfig
   readonly #random: RandomSource
   #directory: DataDirectory | undefined
+  /** The run that was told to stop. Its start fails if it has not finished, which is no reason to start again. */
+  #stopping: Incarnation | undefined
   #incarnations = 0
   #boots = 1
 
@@ -140,7 +142,7 @@ export class SimBroker {
     this.#world.note('start', this.number, () => `run ${incarnation.number}`)
     this.#world.plan(bootMs * (1 + this.#random.next()), 'boot', incarnation, () => {
       this.#begin(incarnation).catch((error: unknown) => {
-        if (!incarnation.alive) return
+        if (!incarnation.alive || incarnation === this.#stopping) return
         this.#world.note('start-failed', this.number, () => String((error as Error).stack ?? error))
         this.kill()
         this.#world.plan(startAgainMs, 'start-again', undefined, () => this.start())
@@ -165,6 +167,7 @@ export class SimBroker {
   stop (stopped: () => void): void {
     const { incarnation, runtime } = this
     if (incarnation === undefined || runtime === undefined) return stopped()
+    this.#stopping = incarnation
     const end = (): void => {
       if (!incarnation.alive) return
       this.kill()

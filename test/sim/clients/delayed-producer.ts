@@ -12,6 +12,7 @@ import type { DelayedMessage, PutResponse } from '../delayed-observations.ts'
 import type { Invariant } from '../invariant.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
 import type { Ledger } from './ledger.ts'
+import { type Attempts, mustWait } from './retry-order.ts'
 import type { SimClient } from './sim-client.ts'
 
 export interface DelayedProducerOptions {
@@ -25,14 +26,11 @@ export interface DelayedProducerOptions {
   readonly tell: (what: (invariant: Invariant) => void) => void
 }
 
-interface Batch {
+interface Batch extends Attempts {
   readonly messages: readonly DelayedMessage[]
   readonly sequence: number
   readonly bytes: Uint8Array
   readonly untilMs: number
-  isSent: boolean
-  /** How often it was. */
-  sent: number
   /** It was acknowledged once, and is sent again to see what comes of it. */
   isRepeated: boolean
 }
@@ -134,8 +132,8 @@ export class DelayedProducer {
       sequence,
       bytes,
       untilMs: client.world.nowMs + deliveryMs,
-      isSent: false,
-      sent: 0,
+      attempts: 0,
+      inFlightTo: undefined,
       isRepeated: false
     }
   }
@@ -182,9 +180,10 @@ export class DelayedProducer {
     const leader = client.leaderOf(partition)
     if (leader === undefined) return this.#pumpLater()
     for (const batch of this.#lane) {
-      if (batch.isSent) continue
-      batch.isSent = true
-      batch.sent++
+      if (batch.inFlightTo !== undefined) continue
+      if (mustWait(this.#lane, batch, leader)) return this.#pumpLater()
+      batch.inFlightTo = leader
+      batch.attempts++
       client.call(leader, produce, produceVersion, {
         acks: -1,
         timeoutMs,
@@ -234,7 +233,7 @@ export class DelayedProducer {
           )
         }
         // One that was sent before, and had no answer, may still come to it.
-        if (batch.sent === 1) { for (const message of batch.messages) message.isStored = false }
+        if (batch.attempts === 1) { for (const message of batch.messages) message.isStored = false }
         // The sequences of what was sent behind it lead to nothing any more.
         return this.#beginAnew()
       case ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER:
@@ -256,7 +255,7 @@ export class DelayedProducer {
         // Without sequences it must not be sent again.
         if (!idempotent || client.world.nowMs > batch.untilMs) return this.#beginAnew()
     }
-    batch.isSent = false
+    batch.inFlightTo = undefined
     this.#pumpLater()
   }
 
@@ -278,7 +277,7 @@ export class DelayedProducer {
     }
     if (idempotent && !batch.isRepeated && client.random.next() < 0.1) {
       batch.isRepeated = true
-      batch.isSent = false
+      batch.inFlightTo = undefined
       return this.#pump()
     }
     this.#lane.splice(this.#lane.indexOf(batch), 1)

@@ -12,6 +12,7 @@ import type { ResponseToRead } from '../../../src/protocol/api.ts'
 import { textOf } from '../../cluster/history.ts'
 import type { Planned } from '../event-queue.ts'
 import type { Ledger } from './ledger.ts'
+import { type Attempts, mustWait } from './retry-order.ts'
 import type { SimClient } from './sim-client.ts'
 
 export interface ProducerOptions {
@@ -41,7 +42,7 @@ export interface ProducerOptions {
   readonly ageMs?: number
 }
 
-interface Batch {
+interface Batch extends Attempts {
   /** Of its producer in the history. */
   readonly producer: number
   readonly partition: number
@@ -51,7 +52,6 @@ interface Batch {
   readonly bytes: Uint8Array
   readonly startMs: number
   readonly timeout: Planned
-  sent: boolean
   done: boolean
 }
 
@@ -190,7 +190,8 @@ class Identity {
       sequence,
       bytes,
       startMs: client.world.nowMs,
-      sent: false,
+      attempts: 0,
+      inFlightTo: undefined,
       done: false,
       timeout: client.later(deliveryMs, () => this.#giveUp())
     }
@@ -206,8 +207,10 @@ class Identity {
     const leader = this.#client.leaderOf(partition)
     if (leader === undefined) return this.#pumpLater(partition)
     for (const batch of this.#lanes[partition]!) {
-      if (batch.sent) continue
-      batch.sent = true
+      if (batch.inFlightTo !== undefined) continue
+      if (mustWait(this.#lanes[partition]!, batch, leader)) return this.#pumpLater(partition)
+      batch.inFlightTo = leader
+      batch.attempts++
       const { acks, deliveryMs } = this.#options
       const request = {
         acks,
@@ -280,7 +283,7 @@ class Identity {
         // No answer, or one that leaves open what became of it: without sequences it must not be sent again.
         if (!mayRepeat) return this.#giveUp()
     }
-    batch.sent = false
+    batch.inFlightTo = undefined
     this.#pumpLater(batch.partition)
   }
 

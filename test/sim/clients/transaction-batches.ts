@@ -12,6 +12,7 @@ import { textOf } from '../../cluster/history.ts'
 import type { Planned } from '../event-queue.ts'
 import type { Ledger } from './ledger.ts'
 import { keyless, type ProducerOptions } from './producer.ts'
+import { type Attempts, mustWait } from './retry-order.ts'
 import type { SimClient } from './sim-client.ts'
 
 /** Under which a producer writes, with the next sequence of each partition. */
@@ -38,14 +39,13 @@ export interface TransactionBatchesOptions extends Pick<ProducerOptions, 'record
   readonly failed: (errorCode: number | undefined) => void
 }
 
-interface Batch {
+interface Batch extends Attempts {
   readonly partition: number
   readonly first: number
   readonly count: number
   readonly bytes: Uint8Array
   readonly startMs: number
   readonly timeout: Planned
-  sent: boolean
 }
 
 const deliveryMs = 10_000
@@ -98,7 +98,8 @@ export class TransactionBatches {
       count,
       bytes,
       startMs: client.world.nowMs,
-      sent: false,
+      attempts: 0,
+      inFlightTo: undefined,
       timeout: client.later(deliveryMs, () => this.#fail(undefined))
     })
     this.#pump(partition)
@@ -122,8 +123,10 @@ export class TransactionBatches {
     if (leader === undefined) return this.#pumpLater(partition)
     const { transactionalId, produceVersion } = this.#options
     for (const batch of this.#lanes[partition]!.slice(0, inFlightMax)) {
-      if (batch.sent) continue
-      batch.sent = true
+      if (batch.inFlightTo !== undefined) continue
+      if (mustWait(this.#lanes[partition]!, batch, leader)) return this.#pumpLater(partition)
+      batch.inFlightTo = leader
+      batch.attempts++
       const request = {
         transactionalId,
         acks: -1,
@@ -197,7 +200,7 @@ export class TransactionBatches {
         )
         return this.#fail(response.errorCode)
     }
-    batch.sent = false
+    batch.inFlightTo = undefined
     this.#pumpLater(partition)
   }
 
