@@ -105,6 +105,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   pino: ['src/base/logging/logger.ts'],
   'prom-client': ['src/net/http/metrics-page.ts'],
   re2js: ['src/base/text/pattern.ts'],
+  croner: ['src/base/timing/cron.ts'],
   valibot: ['src/base/config/setting.ts', 'src/console/'],
   '@valibot/to-json-schema': ['src/console/api/openapi.ts'],
   '@hono/node-server': ['src/console/server.ts'],

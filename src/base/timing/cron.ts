@@ -1,0 +1,118 @@
+/**
+ * Finds the ticks of a cron expression in a time zone. This is the only module that uses croner, and only for the
+ * calendar: the zone is applied here, so that a caller can supply its own.
+ *
+ * ```
+ *                   clocks go forward, 02:00 -> 03:00     clocks go back, 03:00 -> 02:00
+ *  30 2 * * *       runs at 03:00                         runs at the first 02:30           a fixed time
+ *  30 * * * *       01:30, 03:30                          runs at both                      has `*` or `/` in its time
+ * ```
+ */
+import type * as Croner from 'croner'
+import { loadPackage } from '../load-package.ts'
+import type { Zone } from './zones.ts'
+
+const dayMs = 86_400_000
+/** A search takes a few steps, unless each of its matches falls into a skipped hour. */
+const stepsMax = 100
+/** A parsed expression takes 80 KB, so schedules share a few and parse the others again. */
+const parsedMax = 32
+const parsed = new Map<string, Croner.Cron>()
+
+const nicknames: ReadonlyMap<string, string> = new Map([
+  ['@yearly', '0 0 1 1 *'],
+  ['@annually', '0 0 1 1 *'],
+  ['@monthly', '0 0 1 * *'],
+  ['@weekly', '0 0 * * 0'],
+  ['@daily', '0 0 * * *'],
+  ['@midnight', '0 0 * * *'],
+  ['@hourly', '0 * * * *']
+])
+
+/** Returns one spelling for expressions that differ only in spaces, case or a nickname. */
+export function normalCron (text: string): string {
+  const cron = text.trim().replace(/\s+/g, ' ')
+  return nicknames.get(cron.toLowerCase()) ?? cron.toUpperCase()
+}
+
+/** Returns why a {@link normalCron} expression is invalid, or undefined if it is valid. */
+export function cronProblem (cron: string): string | undefined {
+  const fields = cron.split(' ')
+  if (cron.startsWith('@')) return `the nicknames are ${[...nicknames.keys()].join(', ')}; use every for an interval`
+  if (fields.length < 5 || fields.length > 6) {
+    return `it needs five fields (minute, hour, day, month, weekday), or six with seconds first, not ${fields.length}`
+  }
+  // croner would take it for a date.
+  if (cron.includes(':')) return 'hours and minutes are separate fields, so 09:30 is written 30 9 * * *'
+  // Some schedulers put a year last. Read with seconds first, their daily expressions would run every hour.
+  if (fields.at(-2) === '?') return 'the month cannot be ?; six fields begin with seconds, and have no year'
+  try {
+    parse(cron)
+    return undefined
+  } catch (error) {
+    return (error as Error).message.replace(/^CronPattern: /, '')
+  }
+}
+
+/** Whether the expression runs in every hour, so that a change of the UTC offset by whole hours moves no tick. */
+export const isHourly = (cron: string): boolean => cron.split(' ').at(-4) === '*'
+
+const isFixedTime = (cron: string): boolean => !/[*/?]/.test(cron.split(' ').slice(0, -3).join(''))
+
+/** Returns the first tick after `afterMs`, or Infinity if there is none. Offsets change at most once in a day. */
+export function nextCronTick (cron: string, zone: Zone, afterMs: number): number {
+  const calendar = parse(cron)
+  const isFixed = isFixedTime(cron)
+  let fromMs = afterMs
+  let offsetMs = zone(fromMs)
+  for (let step = 0; step < stepsMax; step++) {
+    const localMs = calendar.nextRun(new Date(fromMs + offsetMs))?.getTime()
+    if (localMs === undefined) break
+    const tickMs = localMs - offsetMs
+    const untilMs = Math.min(tickMs, fromMs + dayMs)
+    const laterOffsetMs = zone(untilMs)
+    if (laterOffsetMs !== offsetMs) {
+      const changeMs = changeBetween(zone, fromMs, untilMs)
+      if (isFixed && localMs < changeMs + laterOffsetMs) return changeMs
+      fromMs = changeMs - 1
+      offsetMs = laterOffsetMs
+    } else if (untilMs < tickMs) {
+      // Nothing matches before that local time, so only the offsets near it matter.
+      fromMs = Math.max(untilMs, tickMs - 2 * dayMs)
+      offsetMs = zone(fromMs)
+    } else if (isFixed && isRepeated(zone, tickMs, offsetMs)) fromMs = tickMs
+    else return tickMs
+  }
+  return Infinity
+}
+
+/** Returns the first whole second at which the zone has the offset that it has at `untilMs`. */
+function changeBetween (zone: Zone, fromMs: number, untilMs: number): number {
+  const offsetMs = zone(untilMs)
+  let before = Math.floor(fromMs / 1000)
+  let after = Math.floor(untilMs / 1000)
+  while (after - before > 1) {
+    const middle = Math.floor((before + after) / 2)
+    if (zone(middle * 1000) === offsetMs) after = middle
+    else before = middle
+  }
+  return after * 1000
+}
+
+/** Whether the clocks have shown the same time before, and were then put back. */
+function isRepeated (zone: Zone, atMs: number, offsetMs: number): boolean {
+  const earlierOffsetMs = zone(atMs - dayMs)
+  return earlierOffsetMs > offsetMs && zone(atMs + offsetMs - earlierOffsetMs) === earlierOffsetMs
+}
+
+function parse (cron: string): Croner.Cron {
+  let calendar = parsed.get(cron)
+  if (calendar === undefined) {
+    const { Cron } = loadPackage<typeof Croner>('croner')
+    // `sloppyRanges` allows `0/15`, which most other schedulers accept.
+    calendar = new Cron(cron, { utcOffset: 0, sloppyRanges: true })
+    if (parsed.size === parsedMax) parsed.clear()
+    parsed.set(cron, calendar)
+  }
+  return calendar
+}

@@ -1,0 +1,103 @@
+/** When a schedule runs, in the form that brokers and the job library's storages check and store. */
+import { cronProblem, nextCronTick } from './cron.ts'
+import { systemZones, utc, zoneProblem, type ZoneTable } from './zones.ts'
+
+export const missedPolicies = ['once', 'skip'] as const
+export const overlapPolicies = ['allow', 'skip'] as const
+
+/** Either `cron` and `timeZone` are set, or `everyMs` and `offsetMs`. The other two are empty or 0. */
+export interface Timing {
+  /** An expression as `normalCron` spells it. */
+  readonly cron: string
+  readonly timeZone: string
+  /** The ticks are the multiples of this interval since 1970, plus `offsetMs`. */
+  readonly everyMs: number
+  readonly offsetMs: number
+  /** Every tick that is less late than this runs. */
+  readonly windowMs: number
+  /** Whether older ticks merge into one run, or are dropped. */
+  readonly missed: typeof missedPolicies[number]
+  /** Whether a tick is dropped while the job of the last run is ready, delayed or reserved. */
+  readonly overlap: typeof overlapPolicies[number]
+}
+
+export const defaultWindowMs = 60_000
+export const scheduleNameBytesMax = 200
+/** The limit for a partition, and for a queue of jobs. */
+export const schedulesMax = 10_000
+const intervalMsMin = 1000
+const intervalMsMax = 3650 * 86_400_000
+const cronLengthMax = 500
+const zoneLengthMax = 100
+/** Limits the runs that a schedule releases at once after an outage. */
+const windowTicksMax = 1000
+/** Ticks are counted from a fixed day, so that a timing is valid on every day or on none. */
+const countFromMs = Date.UTC(2024, 0, 1) - 1
+
+/** Returns the text that stores a timing. It is ASCII if the timing is valid, and under 800 bytes. */
+export function ruleOf ({ cron, timeZone, everyMs, offsetMs, windowMs, missed, overlap }: Timing): string {
+  return [cron, timeZone, everyMs, offsetMs, windowMs, missed, overlap].join('|')
+}
+
+/** Reads the text of {@link ruleOf}. */
+export function timingOfRule (rule: string): Timing {
+  const [cron = '', timeZone = '', everyMs, offsetMs, windowMs, missed, overlap] = rule.split('|')
+  const numbers = { everyMs: Number(everyMs), offsetMs: Number(offsetMs), windowMs: Number(windowMs) }
+  return { cron, timeZone, ...numbers, missed, overlap } as Timing
+}
+
+/** Whether two timings have the same ticks. Their policies may differ. */
+export const hasSameTicks = (a: Timing, b: Timing): boolean =>
+  a.cron === b.cron && a.timeZone === b.timeZone && a.everyMs === b.everyMs && a.offsetMs === b.offsetMs
+
+/** Returns the idempotency key of the job that a tick puts. */
+export const runKey = (name: string, tickMs: number): string => `${name}@${tickMs}`
+
+/** Returns why a schedule cannot have this name, or undefined if it can. */
+export function scheduleNameProblem (name: string): string | undefined {
+  const isValid = name !== '' && name.isWellFormed() && Buffer.byteLength(name) <= scheduleNameBytesMax
+  return isValid ? undefined : `the name of a schedule needs 1 to ${scheduleNameBytesMax} bytes of text`
+}
+
+/** Returns why a schedule cannot have this timing, or undefined if it can. Only a cron expression loads croner. */
+export function timingProblem (timing: Timing, zones: ZoneTable = systemZones): string | undefined {
+  const { cron, everyMs, windowMs, missed, overlap } = timing
+  if (!missedPolicies.includes(missed)) return 'missed must be once or skip'
+  if (!overlapPolicies.includes(overlap)) return 'overlap must be allow or skip'
+  if (!isInterval(windowMs)) return 'the window must be from 1s to 3650d'
+  if (cron !== '' && everyMs !== 0) return 'a schedule has either cron or every, not both'
+  const problem = cron === '' ? intervalProblem(timing) : calendarProblem(timing, zones)
+  if (problem !== undefined || !isWindowTooLong(timing)) return problem
+  return `the window holds more than ${windowTicksMax} ticks, which would all run after an outage: shorten it`
+}
+
+const isInterval = (ms: number): boolean => Number.isInteger(ms) && ms >= intervalMsMin && ms <= intervalMsMax
+
+function intervalProblem ({ timeZone, everyMs, offsetMs }: Timing): string | undefined {
+  if (!isInterval(everyMs)) return 'a schedule needs a cron expression, or an interval from 1s to 3650d'
+  if (timeZone !== '') return 'an interval has no time zone: use cron for a local time of day'
+  const isOffset = Number.isInteger(offsetMs) && offsetMs >= 0 && offsetMs < everyMs
+  return isOffset ? undefined : 'the offset must be shorter than the interval'
+}
+
+function calendarProblem ({ cron, timeZone, offsetMs }: Timing, zones: ZoneTable): string | undefined {
+  if (offsetMs !== 0) return 'only an interval has an offset'
+  if (cron.length > cronLengthMax) return `a cron expression has at most ${cronLengthMax} characters`
+  if (timeZone.length > zoneLengthMax) return `a time zone has at most ${zoneLengthMax} characters`
+  const problem = cronProblem(cron)
+  if (problem !== undefined) return `the cron expression ${JSON.stringify(cron)} is invalid: ${problem}`
+  const zone = zones(timeZone)
+  if (zone !== undefined && nextCronTick(cron, zone, countFromMs) === Infinity) {
+    return `the cron expression ${JSON.stringify(cron)} has no next tick: no such day or time exists`
+  }
+  return zoneProblem(timeZone, zones)
+}
+
+function isWindowTooLong ({ cron, everyMs, windowMs }: Timing): boolean {
+  if (windowMs <= windowTicksMax * Math.max(everyMs, intervalMsMin)) return false
+  if (cron === '') return true
+  let tickMs = nextCronTick(cron, utc, countFromMs)
+  const endMs = tickMs + windowMs
+  for (let count = 0; count < windowTicksMax && tickMs < endMs; count++) tickMs = nextCronTick(cron, utc, tickMs)
+  return tickMs < endMs
+}

@@ -1,0 +1,66 @@
+/** The timing of a schedule as programs write it, for messages and for jobs. */
+import { normalCron } from '../base/timing/cron.ts'
+import { defaultWindowMs, missedPolicies, overlapPolicies, type Timing } from '../base/timing/timing.ts'
+import { allowedDuration, type Duration, durationMs, optionsProblem, requireObject } from './arguments.ts'
+import { invalidArgument } from './errors/error.ts'
+
+/** When a schedule runs. It needs either `cron` or `every`. */
+export interface ScheduleTiming {
+  /**
+   * Five fields (minute, hour, day, month, weekday) such as `'0 9 * * MON-FRI'`, six with seconds first, or a nickname
+   * such as `'@daily'`.
+   */
+  readonly cron?: string | undefined
+  /** The time zone of `cron`, such as `'Europe/Berlin'`; `'UTC'` by default, on every machine. */
+  readonly timeZone?: string | undefined
+  /** An interval of at least a second. It ticks at its multiples since 1970, so `'1h'` ticks at each full hour. */
+  readonly every?: Duration | undefined
+  /** Shifts the ticks of `every`: `'10m'` with `'1h'` ticks at ten past each hour. */
+  readonly offset?: Duration | undefined
+  /** After an outage, every tick runs that is less late than this; `'1m'` by default. At most 1,000 ticks. */
+  readonly window?: Duration | undefined
+  /** Whether older ticks merge into one run (`'once'`, the default), or are dropped (`'skip'`). */
+  readonly missed?: 'once' | 'skip' | undefined
+}
+
+/** When a schedule of jobs runs. */
+export interface JobScheduleTiming extends ScheduleTiming {
+  /**
+   * With `'skip'`, the default, a tick is dropped while the job of the last run is ready, delayed or reserved. With
+   * `'allow'`, every tick puts a job.
+   */
+  readonly overlap?: 'allow' | 'skip' | undefined
+}
+
+const names = ['cron', 'timeZone', 'every', 'offset', 'window', 'missed']
+
+/**
+ * Checks the types and fills in the defaults. `timingProblem` judges the result, wherever the schedule is stored.
+ * @throws RingMQError  INVALID_ARGUMENT
+ */
+export function timingOf (options: JobScheduleTiming, kind: 'messages' | 'jobs'): Timing {
+  requireObject('timing', options, "{ cron: '0 9 * * *', timeZone: 'Europe/Berlin' } or { every: '5m' }")
+  const problem = optionsProblem(options, kind === 'jobs' ? [...names, 'overlap'] : names)
+  if (problem !== undefined) throw problem
+  const { cron = '', timeZone = cron === '' ? '' : 'UTC', missed = 'once' } = options
+  const { overlap = kind === 'jobs' ? 'skip' : 'allow' } = options
+  if (typeof cron !== 'string') throw invalidArgument('cron', cron, "a text such as '0 9 * * *'")
+  if (typeof timeZone !== 'string') throw invalidArgument('timeZone', timeZone, "a name such as 'Europe/Berlin'")
+  if (!missedPolicies.includes(missed)) throw invalidArgument('missed', missed, "'once' or 'skip'")
+  if (!overlapPolicies.includes(overlap)) throw invalidArgument('overlap', overlap, "'allow' or 'skip'")
+  return {
+    cron: normalCron(cron),
+    timeZone: timeZone.trim(),
+    everyMs: checkedMs('every', options.every ?? 0),
+    offsetMs: checkedMs('offset', options.offset ?? 0),
+    windowMs: checkedMs('window', options.window ?? defaultWindowMs),
+    missed,
+    overlap
+  }
+}
+
+function checkedMs (name: string, duration: Duration): number {
+  const ms = durationMs(duration)
+  if (ms === undefined) throw invalidArgument(name, duration, allowedDuration)
+  return ms
+}
