@@ -1,5 +1,6 @@
 /**
  * The format that the pending store writes into a partition's log: hidden batches, each with entries of one type.
+ * A `step` has entries of several types. A batch takes effect as a whole, in the order of its entries.
  *
  * ```
  *  version u8 | flags u8 | count u32 | entries start u32 | bodies … | entries …                version 1: messages
@@ -17,6 +18,9 @@
  *             jobs add: crashes u8 | TTR in milliseconds u56 | tube: length u8, UTF-8
  *  body       see body.ts
  * ```
+ * Versions 3 and 4 are versions 1 and 2 with notes before the entries, see entry-notes.ts. Only steps and batches with
+ * optional columns have them, which needs feature level 13.
+ *
  * Below feature level 8, `crashes` is 0 and no `change` sets it, because earlier versions read that byte as part of the
  * TTR.
  *
@@ -24,6 +28,8 @@
  */
 import { ControlType } from '../record/control-types.ts'
 import { frameHidden, hiddenValueStart, type HiddenFrame } from '../record/hidden-batch.ts'
+import { NoteReader, NoteWriter } from './entry-notes.ts'
+import type { OptionalColumns } from './optional-columns.ts'
 
 /** The entries take effect only together with the next batch, and only if that batch has the same term. */
 export const joinedFlag = 1
@@ -41,6 +47,8 @@ export interface Columns {
   readonly attempts: number
   readonly token: number
   readonly idempotencyKey: string
+  /** A `change` sets those that are given. Other entries replace all of a row's optional columns. */
+  readonly optional?: OptionalColumns | undefined
 }
 
 /** The columns of a job. */
@@ -56,6 +64,10 @@ export const crashesMax = 0xff
 
 const messagesVersion = 1
 const jobsVersion = 2
+/** What notes add to the version. */
+const withNotes = 2
+const isOfJobs = (version: number | undefined): boolean =>
+  version === jobsVersion || version === jobsVersion + withNotes
 const headBytes = 10
 const jobsHeadBytes = headBytes + 8
 const bytesMin = 4096
@@ -83,6 +95,10 @@ export class EntryWriter {
   #entriesView = nowhere
   #entriesEnd = 0
   #count = 0
+  readonly #notes = new NoteWriter()
+  #firstType: number = ControlType.put
+  #lastType: number = ControlType.put
+  #isStep = false
   readonly #holdsJobs: boolean
   /** The tube of the previous job and its encoding, cached because consecutive jobs usually share a tube. */
   #tube = ''
@@ -100,9 +116,13 @@ export class EntryWriter {
   get count (): number {
     return this.#count
   }
+  /** The type that the batch must be framed with: that of its entries, or `step` if they have several. */
+  get type (): number {
+    return this.#isStep ? ControlType.step : this.#firstType
+  }
   /** The approximate size of the batch so far. */
   get size (): number {
-    return this.end + this.#entriesEnd
+    return this.end + this.#notes.size + this.#entriesEnd
   }
 
   /** Ensures capacity for `count` more bytes of a body, which the caller writes at {@link end}. */
@@ -113,30 +133,31 @@ export class EntryWriter {
   }
 
   put (index: number, columns: Columns, bodyBytes: number): void {
-    this.#begin(4 + columnBytesMax)
+    this.#begin(ControlType.put, 4 + columnBytesMax)
     this.#entriesView.setUint32(this.#entriesEnd, index)
     this.#entriesEnd += 4
     this.#columns(columns, bodyBytes)
   }
 
   putJob (id: number, columns: JobColumns, bodyBytes: number): void {
-    this.#id(id, columnBytesMax)
+    this.#id(ControlType.put, id, columnBytesMax)
     this.#columns(columns, bodyBytes)
   }
 
   relocated (id: number, columns: Columns, bodyBytes: number): void {
-    this.#id(id, columnBytesMax)
+    this.#id(ControlType.relocated, id, columnBytesMax)
     this.#columns(columns, bodyBytes)
   }
 
   deliver (id: number): void {
-    this.#id(id, 0)
+    this.#id(ControlType.deliver, id, 0)
   }
 
-  /** @param which  bits of {@link Changed}: only these columns are written */
+  /** @param which  bits of {@link Changed}: only these columns are written, and the given optional ones */
   change (id: number, which: number, columns: Partial<JobColumns>): void {
     const { due = 0, state = 0, priority = 0, attempts = 0, token = 0, crashes = 0 } = columns
-    this.#id(id, columnBytesMax)
+    this.#id(ControlType.change, id, columnBytesMax)
+    if (columns.optional !== undefined) this.#notes.columns(this.#count - 1, columns.optional, true)
     const view = this.#entriesView
     let at = this.#entriesEnd
     view.setUint8(at++, which)
@@ -156,7 +177,7 @@ export class EntryWriter {
   }
 
   finish (id: number, outcome: number, token: number): void {
-    this.#id(id, 9)
+    this.#id(ControlType.end, id, 9)
     this.#entriesView.setUint8(this.#entriesEnd, outcome)
     this.#entriesEnd = setInt64(this.#entriesView, this.#entriesEnd + 1, token)
   }
@@ -167,15 +188,17 @@ export class EntryWriter {
    */
   frame (flags: number, frame: HiddenFrame, highestJob = 0): Uint8Array {
     const entriesStart = this.end
-    this.reserve(this.#entriesEnd + 1)
-    this.bytes.set(this.#entries.subarray(0, this.#entriesEnd), entriesStart)
+    const noteBytes = this.#notes.size
+    this.reserve(noteBytes + this.#entriesEnd + 1)
+    if (noteBytes > 0) this.#notes.copyTo(this.bytes, entriesStart, this.#firstType)
+    this.bytes.set(this.#entries.subarray(0, this.#entriesEnd), entriesStart + noteBytes)
     const view = this.#view
-    view.setUint8(hiddenValueStart, this.#holdsJobs ? jobsVersion : messagesVersion)
+    view.setUint8(hiddenValueStart, (this.#holdsJobs ? jobsVersion : messagesVersion) + (noteBytes > 0 ? withNotes : 0))
     view.setUint8(hiddenValueStart + 1, flags)
     view.setUint32(hiddenValueStart + 2, this.#count)
     view.setUint32(hiddenValueStart + 6, entriesStart - hiddenValueStart)
     if (this.#holdsJobs) setInt64(view, hiddenValueStart + headBytes, highestJob)
-    const batch = frameHidden(this.bytes, entriesStart + this.#entriesEnd, frame)
+    const batch = frameHidden(this.bytes, entriesStart + noteBytes + this.#entriesEnd, frame)
     this.clear()
     return batch
   }
@@ -187,6 +210,8 @@ export class EntryWriter {
     }
     this.end = this.#bodiesStart
     this.#entriesEnd = this.#count = 0
+    this.#notes.clear()
+    this.#isStep = false
   }
 
   /** Gives back all memory, unless entries are waiting in it. */
@@ -194,17 +219,24 @@ export class EntryWriter {
     if (this.#count > 0) return
     this.bytes = this.#entries = nothing
     this.#view = this.#entriesView = nowhere
+    this.#notes.shrink()
   }
 
-  #begin (bytes: number): void {
+  #begin (type: number, bytes: number): void {
+    if (this.#count === 0) this.#firstType = type
+    else if (type !== this.#lastType) {
+      this.#notes.type(this.#count, type)
+      this.#isStep = true
+    }
+    this.#lastType = type
     this.#count++
     if (this.#entriesEnd + bytes <= this.#entries.length) return
     this.#entries = grown(this.#entries, this.#entriesEnd, bytes)
     this.#entriesView = new DataView(this.#entries.buffer)
   }
 
-  #id (id: number, more: number): void {
-    this.#begin(8 + more)
+  #id (type: number, id: number, more: number): void {
+    this.#begin(type, 8 + more)
     this.#entriesEnd = setInt64(this.#entriesView, this.#entriesEnd, id)
   }
 
@@ -223,6 +255,7 @@ export class EntryWriter {
     view.setUint32(at + 1 + written, bodyBytes)
     this.#entriesEnd = at + 5 + written
     if (this.#holdsJobs) this.#jobColumns(columns as JobColumns)
+    if (columns.optional !== undefined) this.#notes.columns(this.#count - 1, columns.optional, false)
   }
 
   #jobColumns ({ ttrMs, tube, crashes = 0 }: JobColumns): void {
@@ -239,7 +272,8 @@ export class EntryWriter {
 }
 
 /** Whether a hidden batch of this type holds entries. */
-export const isEntry = (type: number): boolean => type >= ControlType.put && type <= ControlType.relocated
+export const isEntry = (type: number): boolean =>
+  (type >= ControlType.put && type <= ControlType.relocated) || type === ControlType.step
 
 /**
  * Whether the entries take effect only together with the next batch.
@@ -262,18 +296,18 @@ export function withoutBodies (batch: Uint8Array, valueAt: number): Uint8Array {
   return copy
 }
 
-const headBytesOf = (batch: Uint8Array, valueAt: number): number =>
-  batch[valueAt] === jobsVersion ? jobsHeadBytes : headBytes
+const headBytesOf = (batch: Uint8Array, valueAt: number): number => isOfJobs(batch[valueAt]) ? jobsHeadBytes : headBytes
 
 /** Returns the highest job id that was assigned when the batch was written, or 0 if the batch puts no job. */
 export function highestJobOf (batch: Uint8Array, valueAt: number): number {
-  return batch[valueAt] === jobsVersion
+  return isOfJobs(batch[valueAt])
     ? int64(new DataView(batch.buffer, batch.byteOffset, batch.length), valueAt + headBytes)
     : 0
 }
 
 /** Iterates over the entries of a batch, and exposes the current entry in its own fields. */
 export class EntryCursor implements JobColumns {
+  /** The type of the current entry, which is never `step`. */
   type: number = 0
   flags = 0
   /** The row's id. For the `put` of a message, it is the base offset given to {@link open} plus the entry's index. */
@@ -284,6 +318,7 @@ export class EntryCursor implements JobColumns {
   attempts = 0
   token = 0
   idempotencyKey = ''
+  optional: OptionalColumns | undefined
   /** This field and the next two are set only for jobs. */
   ttrMs = 0
   crashes = 0
@@ -297,7 +332,9 @@ export class EntryCursor implements JobColumns {
   outcome = 0
   #view: DataView = new DataView(new ArrayBuffer(0))
   #at = 0
-  #left = 0
+  #index = 0
+  #count = 0
+  #notes: NoteReader | undefined
   #baseOffset = 0
   #nextBody = 0
   #holdsJobs = false
@@ -311,21 +348,27 @@ export class EntryCursor implements JobColumns {
   open (type: number, bytes: Uint8Array, valueAt: number, baseOffset: number): boolean {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
     this.#view = view
-    this.type = type
     this.flags = view.getUint8(valueAt + 1)
-    this.#left = view.getUint32(valueAt + 2)
+    this.#index = 0
+    this.#count = view.getUint32(valueAt + 2)
     this.#at = valueAt + view.getUint32(valueAt + 6)
     this.#baseOffset = baseOffset
     this.#nextBody = valueAt + headBytesOf(bytes, valueAt)
     const version = view.getUint8(valueAt)
-    this.#holdsJobs = version === jobsVersion
-    return version === messagesVersion || version === jobsVersion
+    if (version < messagesVersion || version > jobsVersion + withNotes) return false
+    this.#holdsJobs = isOfJobs(version)
+    this.#notes = version > jobsVersion ? new NoteReader(view, this.#at) : undefined
+    this.#at = this.#notes?.end ?? this.#at
+    this.type = this.#notes?.firstType ?? type
+    this.optional = undefined
+    return true
   }
 
   /** Reads the next entry. Returns false if there are no more. */
   next (): boolean {
-    if (this.#left === 0) return false
-    this.#left--
+    if (this.#index === this.#count) return false
+    this.#notes?.read(this.#index, this)
+    this.#index++
     const view = this.#view
     if (this.type === ControlType.put && !this.#holdsJobs) {
       this.id = this.#baseOffset + view.getUint32(this.#at)

@@ -73,7 +73,7 @@ export class JobTable {
     return number === undefined ? -1 : this.#idempotencyKeys.find(number, idempotencyKey)
   }
 
-  get (row: number): Required<Omit<JobColumns, 'due' | 'state'>> {
+  get (row: number): Required<Omit<JobColumns, 'due' | 'state' | 'optional'>> {
     return {
       idempotencyKey: this.idempotencyKey(row),
       priority: this.priority(row),

@@ -10,13 +10,17 @@
  *  outcomes × (id f64) | × (offset f64) | × (outcome u8), padded to 8 bytes
  *  MessagePack [[segment, …], [piece, …], [tube, …]]
  *
- *  piece: MessagePack [index after its last row, [[index, idempotency key, priority, attempts, token, crashes?], …]]
+ *  piece: MessagePack [index after its last row, [rare, …], [index, tag, value, index, tag, value, …]?, [text, …]?]
+ *  rare:  [index, idempotency key, priority, attempts, token, crashes?]
  * ```
+ * The triples are optional columns. The value of a text column counts into the texts of all pieces so far.
+ *
  * Numbers are little-endian, the processors' native order. Writing and loading both proceed in pieces, because a
  * million rows at once would block the thread for a second.
  */
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import { type JobArrays, jobArrayBytes, type JobTable } from './job-table.ts'
+import { isTextTag } from './optional-columns.ts'
 import { PendingStore } from './store.ts'
 import { type RowColumns, type Rows, RowState } from './rows.ts'
 
@@ -40,7 +44,7 @@ type Rare = readonly [
   token: number,
   crashes?: number
 ]
-type Piece = readonly [end: number, rare: readonly Rare[]]
+type Piece = readonly [end: number, rare: readonly Rare[], optional?: readonly number[], texts?: readonly string[]]
 /** The MessagePack part of the file. `tubes` may be missing if the rows are messages. */
 type Rest = readonly [segments: readonly number[], pieces: readonly Uint8Array[], tubes?: readonly string[]]
 
@@ -96,6 +100,10 @@ export class RowsWriter {
   readonly #fileOf = new Map<number, number>()
   readonly #pieces: Uint8Array[] = []
   #rare: Rare[] = []
+  #optional: number[] = []
+  /** The number of each text in the file, and the texts that the current piece adds. */
+  readonly #textNumbers = new Map<string, number>()
+  #texts: string[] = []
   /** The number of each tube in the file. */
   readonly #tubes = new Map<string, number>()
   #next = 0
@@ -118,8 +126,13 @@ export class RowsWriter {
       // The rows of open transactions are left out, because the replay adds them again.
       if (state !== 0 && state !== RowState.open) this.#add(rows, this.#next)
     }
-    this.#pieces.push(encode([this.#count, this.#rare] satisfies Piece))
+    const piece: Piece = this.#optional.length === 0
+      ? [this.#count, this.#rare]
+      : [this.#count, this.#rare, this.#optional, this.#texts]
+    this.#pieces.push(encode(piece))
     this.#rare = []
+    this.#optional = []
+    this.#texts = []
     return end === this.#capacity
   }
 
@@ -170,6 +183,7 @@ export class RowsWriter {
     columns.positions[index] = position
     columns.sizes[index] = bytes
     columns.states[index] = rows.state(row)
+    if (rows.optional.has(row)) this.#addOptional(rows, row, index)
     const crashes = rows.jobs?.crashes(row) ?? 0
     if (rows.jobs !== undefined) {
       this.#addJob(rows.jobs, row, columns.jobs!, index)
@@ -180,6 +194,16 @@ export class RowsWriter {
     else if (idempotencyKey !== '' || priority !== 0 || attempts !== 0 || token !== 0) {
       this.#rare.push([index, idempotencyKey, priority, attempts, token])
     }
+  }
+
+  #addOptional (rows: Rows, row: number, index: number): void {
+    rows.optional.forEach(row, (tag, value) => {
+      if (typeof value === 'string' && !this.#textNumbers.has(value)) {
+        this.#textNumbers.set(value, this.#textNumbers.size)
+        this.#texts.push(value)
+      }
+      this.#optional.push(index, tag, typeof value === 'string' ? this.#textNumbers.get(value)! : value)
+    })
   }
 
   #addJob (jobs: JobTable, row: number, { tokens, priorities, ttrs, tubes, attempts }: JobArrays, index: number): void {
@@ -201,6 +225,7 @@ export class RowsReader {
   readonly #pieces: readonly Uint8Array[]
   readonly #outcomeNumbers: Float64Array
   readonly #outcomes: Uint8Array
+  readonly #texts: string[] = []
   #nextPiece = 0
   #nextOutcome = 0
 
@@ -235,12 +260,17 @@ export class RowsReader {
     return this.#nextPiece >= this.#pieces.length && this.#nextOutcome === this.#outcomes.length
   }
 
-  #addRows ([end, rare]: Piece): void {
+  #addRows ([end, rare, optional = [], texts = []]: Piece): void {
     const { rows } = this.store
     rows.load(this.#columns, end)
     for (const [row, idempotencyKey, priority, attempts, token, crashes = 0] of rare) {
       rows.setRare(row, { idempotencyKey, priority, attempts, token })
       rows.jobs?.change(row, { crashes })
+    }
+    for (const text of texts) this.#texts.push(text)
+    for (let at = 0; at < optional.length; at += 3) {
+      const [tag, value] = [optional[at + 1]!, optional[at + 2]!]
+      rows.optional.set(optional[at]!, tag, isTextTag(tag) ? this.#texts[value]! : value)
     }
   }
 

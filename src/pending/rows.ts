@@ -8,6 +8,7 @@
 import { OffsetTable } from './offset-table.ts'
 import type { Columns, JobColumns } from './entries.ts'
 import { type JobArrays, JobTable } from './job-table.ts'
+import { OptionalTable } from './optional-table.ts'
 
 /** The states of a row. Their numbers are stored in the log. */
 export const RowState = {
@@ -28,8 +29,19 @@ export const RowState = {
   /**
    * A message in an open transaction, which is invisible to clients. This state is never written to the log or a file.
    */
-  open: 8
+  open: 8,
+  /** A message that waits for its release. It expires at its due time. */
+  held: 9,
+  /** A cancellation, release or replacement that the leader has not applied to its target yet. */
+  signal: 10,
+  /** A schedule of messages or jobs. Its due time is the next tick. */
+  schedule: 11,
+  /** A job that has ended, with its result as the body. It expires at its due time. */
+  done: 12,
+  /** The limits of a tube. */
+  limits: 13
 } as const
+export type RowState = typeof RowState[keyof typeof RowState]
 
 const sizeMin = 64
 /** Tests and simulations lower these limits. */
@@ -91,6 +103,8 @@ export class Rows {
   #states = new Uint8Array(sizeMin)
   readonly #rare = new Map<number, Rare>()
   readonly #byIdempotencyKey = new Map<string, number>()
+  /** Half messages have their own index, so that a signal cannot name one. */
+  readonly #halfByKey = new Map<string, number>()
   readonly #byId = new OffsetTable(row => this.#ids[row]!)
   /** The count of row numbers used so far. Free numbers below it form a linked list through {@link #positions}. */
   #used = 0
@@ -103,6 +117,7 @@ export class Rows {
   readonly #counts = new Int32Array(256)
   /** The job columns, or undefined if the rows are messages. */
   readonly jobs: JobTable | undefined
+  readonly optional = new OptionalTable()
 
   constructor (holdsJobs = false) {
     if (!holdsJobs) return
@@ -126,8 +141,12 @@ export class Rows {
   find (id: number): number {
     return this.#byId.find(id)
   }
+  /** Finds a waiting or held message, also in an open transaction. */
   findByKey (idempotencyKey: string): number {
     return this.#byIdempotencyKey.get(idempotencyKey) ?? -1
+  }
+  findHalf (idempotencyKey: string): number {
+    return this.#halfByKey.get(idempotencyKey) ?? -1
   }
 
   id (row: number): number {
@@ -137,8 +156,8 @@ export class Rows {
     return this.#dueTimes[row]!
   }
   /** Returns the row's {@link RowState}, or 0 if the row number is free. */
-  state (row: number): number {
-    return this.#states[row] ?? 0
+  state (row: number): RowState | 0 {
+    return (this.#states[row] ?? 0) as RowState | 0
   }
   /** How many rows are in a state, see {@link RowState}. */
   countIn (state: number): number {
@@ -151,7 +170,7 @@ export class Rows {
     return this.jobs?.get(row) ?? this.#rare.get(row) ?? plain
   }
   columns (row: number): Columns {
-    return { ...this.rare(row), due: this.due(row), state: this.state(row) }
+    return { ...this.rare(row), due: this.due(row), state: this.state(row), optional: this.optional.of(row) }
   }
   /** Returns the base offset of the segment that holds the row's body. */
   segment (row: number): number {
@@ -196,6 +215,7 @@ export class Rows {
     this.#positions[row] = position
     this.#sizes[row] = bytes
     this.#enterFile(row, segment)
+    if (columns.optional !== undefined) this.optional.change(row, columns.optional)
     if (this.jobs !== undefined) {
       this.jobs.add(row, columns as JobColumns)
       return row
@@ -257,13 +277,32 @@ export class Rows {
     this.#counts[this.#states[row]!]!--
     this.#counts[state]!++
     this.#states[row] = state
+    if (this.#rare.size > 0) this.#index(row)
   }
 
   setRare (row: number, values: Partial<Rare>): void {
     if (this.jobs !== undefined) return this.jobs.change(row, values)
-    const rare = { ...this.rare(row), ...values }
-    this.#rare.set(row, rare)
-    if (rare.idempotencyKey !== '') this.#byIdempotencyKey.set(rare.idempotencyKey, row)
+    this.#rare.set(row, { ...this.rare(row), ...values })
+    this.#index(row)
+  }
+
+  /**
+   * Lets a message own its idempotency key, as its state demands. A replay on top of a rows file may meet a key's
+   * owners in any order, so the latest entry wins. An open row stays in the index of the state that it was put with.
+   */
+  #index (row: number): void {
+    const { idempotencyKey } = this.rare(row)
+    const state = this.state(row)
+    if (idempotencyKey === '' || state === RowState.open) return
+    if (state === RowState.waiting || state === RowState.held) this.#byIdempotencyKey.set(idempotencyKey, row)
+    else if (state === RowState.prepared || state === RowState.inDoubt) this.#halfByKey.set(idempotencyKey, row)
+    else this.#unindex(row, idempotencyKey)
+  }
+
+  /** The key may already belong to the row's replacement. */
+  #unindex (row: number, idempotencyKey: string): void {
+    if (this.findByKey(idempotencyKey) === row) this.#byIdempotencyKey.delete(idempotencyKey)
+    else if (this.findHalf(idempotencyKey) === row) this.#halfByKey.delete(idempotencyKey)
   }
 
   remove (row: number): void {
@@ -349,9 +388,10 @@ export class Rows {
   }
 
   #forgetRare (row: number): void {
+    this.optional.remove(row)
     if (this.jobs !== undefined) return this.jobs.remove(row)
     const { idempotencyKey } = this.rare(row)
-    if (idempotencyKey !== '') this.#byIdempotencyKey.delete(idempotencyKey)
+    if (idempotencyKey !== '') this.#unindex(row, idempotencyKey)
     this.#rare.delete(row)
   }
 

@@ -9,7 +9,8 @@
  *  deliver, end            remove the row
  *  joined entries          wait for the next batch: applied if it has the same term, and otherwise dropped
  *  joined put, then a gap  dropped: compaction has removed the batch that gave it its ids, after its rows had ended
- *  put in a transaction    creates `open` rows; the commit marker makes them `waiting`, an abort marker removes them
+ *  joined step, then a gap applied: it may end rows that compaction has not removed
+ *  put in a transaction    creates `open` rows; a commit marker gives them their states, an abort marker removes them
  * ```
  */
 import { PendingStatus } from '../base/domain/pending-status.ts'
@@ -62,6 +63,8 @@ export class PendingStore {
   #joined: Joined | undefined
   /** The open transactions, by producer id. */
   readonly #open = new Map<number, OpenTransaction>()
+  /** The states that open rows were put with, except the usual `waiting`. */
+  readonly #statesAtCommit = new Map<number, RowState>()
   #end: number
 
   /** @param from  the offset of the first batch to apply; the log has no entry before it */
@@ -83,6 +86,11 @@ export class PendingStore {
     let end = this.#joined?.offset ?? this.#end
     for (const { firstOffset } of this.#open.values()) end = Math.min(end, firstOffset)
     return end
+  }
+
+  /** Returns the state that an open row gets if its transaction commits. */
+  stateAtCommit (row: number): RowState {
+    return this.#statesAtCommit.get(row) ?? RowState.waiting
   }
 
   /**
@@ -142,7 +150,7 @@ export class PendingStore {
 
   /** @param position  the position of `bytes` in the segment file */
   #take (
-    type: number,
+    batchType: number,
     bytes: Uint8Array,
     valueAt: number,
     baseOffset: number,
@@ -152,10 +160,13 @@ export class PendingStore {
   ): void {
     const { rows } = this
     const cursor = this.#cursor
-    if (!cursor.open(type, bytes, valueAt, baseOffset)) {
+    if (!cursor.open(batchType, bytes, valueAt, baseOffset)) {
       throw new Error('the log has entries of pending messages in a format of a later version of RingMQ')
     }
-    for (let index = 0; cursor.next(); index++) {
+    // The delivered messages are in the next batch, in the order of their entries.
+    let deliveredAt = baseOffset
+    while (cursor.next()) {
+      const { type } = cursor
       if (type === ControlType.put || type === ControlType.relocated) {
         const place = { segment, position: position + cursor.bodyAt, bytes: cursor.bodyBytes }
         if ((cursor.flags & transactionFlag) === 0) this.#set(cursor.id, cursor, place)
@@ -165,8 +176,7 @@ export class PendingStore {
       const row = rows.find(cursor.id)
       if (type === ControlType.change) {
         if (row !== -1) this.#change(row, cursor)
-        // The delivered messages are in the next batch, in the order of these entries.
-      } else if (type === ControlType.deliver) this.#ended(row, cursor.id, PendingStatus.delivered, baseOffset + index)
+      } else if (type === ControlType.deliver) this.#ended(row, cursor.id, PendingStatus.delivered, deliveredAt++)
       else this.#ended(row, cursor.id, cursor.outcome as PendingStatus, rows.jobs === undefined ? -1 : cursor.token)
     }
   }
@@ -179,6 +189,7 @@ export class PendingStore {
   #putOpen (producer: number, baseOffset: number, place: BodyPlace): void {
     const transaction = this.#open.get(producer) ?? { firstOffset: this.#joined?.offset ?? baseOffset, rows: [] }
     const row = this.rows.set(this.#cursor.id, this.#cursor, place)
+    if (this.#cursor.state !== RowState.waiting) this.#statesAtCommit.set(row, this.#cursor.state as RowState)
     this.rows.setState(row, RowState.open)
     transaction.rows.push(row)
     this.#open.set(producer, transaction)
@@ -189,16 +200,18 @@ export class PendingStore {
     const transaction = this.#open.get(producer)
     this.#open.delete(producer)
     for (const row of transaction?.rows ?? []) {
+      const state = this.stateAtCommit(row)
+      this.#statesAtCommit.delete(row)
       if (!isCommitted) {
         rows.remove(row)
         continue
       }
-      rows.setState(row, RowState.waiting)
+      rows.setState(row, state)
       this.watcher?.set(row)
     }
   }
 
-  #change (row: number, { which, due, state, priority, attempts, token, crashes }: EntryCursor): void {
+  #change (row: number, { which, due, state, priority, attempts, token, crashes, optional }: EntryCursor): void {
     const { rows } = this
     if ((which & Changed.due) !== 0) rows.setDue(row, due)
     if ((which & Changed.state) !== 0) rows.setState(row, state)
@@ -206,6 +219,7 @@ export class PendingStore {
     if ((which & Changed.attempts) !== 0) rows.setRare(row, { attempts })
     if ((which & Changed.token) !== 0) rows.setRare(row, { token })
     if ((which & Changed.crashes) !== 0) rows.jobs?.change(row, { crashes })
+    if (optional !== undefined) rows.optional.change(row, optional)
     this.watcher?.set(row)
   }
 

@@ -22,5 +22,7 @@ export const ControlType = {
   /** Replaces an idempotent producer's batch whose messages were all duplicates. */
   repeated: 1006,
   /** Replaces a run of batches that compaction removed. */
-  gap: 1007
+  gap: 1007,
+  /** Holds entries of several of the types from `put` to `relocated`, which take effect together. */
+  step: 1008
 } as const

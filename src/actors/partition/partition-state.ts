@@ -102,7 +102,7 @@ export class PartitionState implements DerivedState {
     if (isMarker(batch, 0)) return this.end(batch, baseOffsetOf(batch, 0))
     if (isControl(batch, 0)) {
       const type = hiddenTypeOf(batch, 0)
-      if (type === ControlType.put) return this.put(batch, baseOffsetOf(batch, 0))
+      if (type === ControlType.put || type === ControlType.step) return this.put(batch, baseOffsetOf(batch, 0))
       // A relocation (a copy of pending messages) may be the first sign of them, if their original segments are gone.
       if (type === ControlType.relocated) this.pendingFrom ??= baseOffsetOf(batch, 0) as Offset
       if (type === ControlType.repeated) return this.wrote(batch, baseOffsetOf(batch, 0))

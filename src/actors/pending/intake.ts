@@ -150,7 +150,7 @@ export class Intake {
       const seen = new Set<string>()
       const taken = batch.idempotencyKeys.findIndex(id =>
         seen.size === seen.add(id).size || this.#idempotencyKeys.has(id) ||
-        (store !== undefined && store.rows.findByKey(id) !== -1)
+        (store !== undefined && (prepares ? store.rows.findHalf(id) : store.rows.findByKey(id)) !== -1)
       )
       // The retry of an aborted transaction may arrive before the store has applied the abort. The client retries.
       if (taken >= 0 && isTransactional(records, 0) && store !== undefined && store.end < this.#replica.highWatermark) {

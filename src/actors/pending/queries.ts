@@ -24,7 +24,7 @@ import { ErrorCode } from '../../base/domain/error-code.ts'
 import { PendingStatus } from '../../base/domain/pending-status.ts'
 import { Changed, EntryWriter } from '../../pending/entries.ts'
 import { firstDue, firstHalves } from '../../pending/listing.ts'
-import { RowState } from '../../pending/rows.ts'
+import { type Rows, RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import { ControlType } from '../../record/control-types.ts'
 import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
@@ -137,7 +137,7 @@ export class Queries {
     const { action, messages } = open.request
     const { offset, ownId, dueMs } = messages[index]!
     const { rows } = store
-    const row = ownId === null ? rows.find(offset) : rows.findByKey(ownId)
+    const row = ownId === null ? rows.find(offset) : findByKey(rows, ownId, action)
     if (row === -1 || rows.state(row) === RowState.open) {
       return this.#respondOne(open, index, describeGone(offset, ownId, store), out)
     }
@@ -229,4 +229,10 @@ export class Queries {
       messages
     })
   }
+}
+
+/** A delayed message and a half message may have the same key, in which case the action says which is meant. */
+function findByKey (rows: Rows, key: string, action: PendingCommand['action']): number {
+  const [message, half] = [rows.findByKey(key), rows.findHalf(key)]
+  return message === -1 || (half !== -1 && (action === 'commit' || action === 'roll-back')) ? half : message
 }

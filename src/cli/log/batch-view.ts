@@ -36,6 +36,7 @@ const kinds: Readonly<Record<number, string>> = {
   [ControlType.change]: 'pending-change',
   [ControlType.end]: 'pending-end',
   [ControlType.relocated]: 'pending-carried',
+  [ControlType.step]: 'pending-step',
   [ControlType.repeated]: 'repeated',
   [ControlType.gap]: 'gap'
 }

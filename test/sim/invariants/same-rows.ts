@@ -2,6 +2,7 @@
  * Replicas that have taken in the same have the same pending messages: those that the committed entries make. A store
  * that was read from a file is right once it has taken in all that was committed by then.
  */
+import { RowState } from '../../../src/pending/rows.ts'
 import type { PendingStore } from '../../../src/pending/store.ts'
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
@@ -59,6 +60,9 @@ function wrongIn (store: PendingStore, id: number, right: PlainRow | undefined):
   const wrong = difference(id, found, right)
   if (wrong !== undefined || found === undefined || found.ownId === '') return wrong
   const { jobs } = store.rows
-  const own = jobs === undefined ? store.rows.findByKey(found.ownId) : jobs.findByKey(found.tube, found.ownId)
+  const isHalf = found.state === RowState.prepared || found.state === RowState.inDoubt
+  const own = jobs === undefined
+    ? (isHalf ? store.rows.findHalf(found.ownId) : store.rows.findByKey(found.ownId))
+    : jobs.findByKey(found.tube, found.ownId)
   return own === row ? undefined : `does not find message ${id} by its own id`
 }

@@ -1,0 +1,57 @@
+interface Interned {
+  readonly text: string
+  readonly number: number
+  readonly bytes: number
+  uses: number
+}
+
+/** Stores each text once, under a small number above 0, while it has uses. Numbers are reused, the last freed first. */
+export class InternedTexts {
+  readonly #byText = new Map<string, Interned>()
+  #byNumber: Array<Interned | undefined> = [undefined]
+  #free: number[] = []
+  #bytes = 0
+
+  /** The number of different texts. */
+  get count (): number {
+    return this.#byText.size
+  }
+  /** The total UTF-8 length of the different texts. */
+  get bytes (): number {
+    return this.#bytes
+  }
+
+  has (text: string): boolean {
+    return this.#byText.has(text)
+  }
+  /** Returns '' for the number 0. */
+  text (number: number): string {
+    return this.#byNumber[number]?.text ?? ''
+  }
+
+  /** Counts a use of the text, and returns its number: 0 for ''. */
+  add (text: string): number {
+    if (text === '') return 0
+    let interned = this.#byText.get(text)
+    if (interned === undefined) {
+      interned = { text, number: this.#free.pop() ?? this.#byNumber.length, bytes: Buffer.byteLength(text), uses: 0 }
+      this.#byText.set(text, this.#byNumber[interned.number] = interned)
+      this.#bytes += interned.bytes
+    }
+    interned.uses++
+    return interned.number
+  }
+
+  /** Ends one use. */
+  remove (number: number): void {
+    const interned = this.#byNumber[number]
+    if (interned === undefined || --interned.uses > 0) return
+    this.#byText.delete(interned.text)
+    this.#bytes -= interned.bytes
+    this.#byNumber[number] = undefined
+    this.#free.push(number)
+    if (this.#byText.size > 0) return
+    this.#byNumber = [undefined]
+    this.#free = []
+  }
+}

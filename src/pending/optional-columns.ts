@@ -1,0 +1,71 @@
+/**
+ * The columns that only some rows have, from feature level 13 on. The values 0 and '' mean that a row lacks the column.
+ * Entries and rows files identify a column by its tag, so a tag must never be reused. Tags range from 1 to 31.
+ */
+const numberTags = {
+  /** The delay of a held message, which counts from its release. */
+  afterReleaseMs: 1,
+  /** What a signal does to its target. */
+  action: 2,
+  /** The UTC offset with which a schedule's next tick was computed. */
+  utcOffsetMs: 3,
+  /** The moment from which a schedule's next tick was computed. */
+  sinceMs: 4,
+  /** The id of the job or the offset of the message that a schedule ran last. */
+  lastRun: 5,
+  droppedTicks: 6,
+  concurrency: 7,
+  keyConcurrency: 8,
+  /** A tube hands out at most `rate` jobs in `perMs`, and `burst` of them at once. */
+  rate: 9,
+  perMs: 10,
+  burst: 11,
+  attemptsMax: 12,
+  /** How long a job's result is kept. */
+  keepMs: 13,
+  /** The id of the job that waits for this one. */
+  parent: 14,
+  onChildFailure: 15,
+  /** How a job that is done has ended. */
+  outcome: 16
+} as const
+
+const textTags = {
+  /** The idempotency key of the message that a signal acts on. */
+  target: 27,
+  /** The name of a schedule. */
+  name: 28,
+  /** A schedule's timing and policies. */
+  rule: 29,
+  /** The key by which a tube shares its workers. */
+  key: 30,
+  lastError: 31
+} as const
+
+export type NumberColumn = keyof typeof numberTags
+export type TextColumn = keyof typeof textTags
+export type OptionalColumn = NumberColumn | TextColumn
+
+export type OptionalColumns =
+  { [Name in NumberColumn]?: number | undefined } &
+  { [Name in TextColumn]?: string | undefined }
+
+export const columnTags: Readonly<Record<OptionalColumn, number>> = { ...numberTags, ...textTags }
+
+const names: Array<OptionalColumn | undefined> = []
+for (const [name, tag] of Object.entries(columnTags)) names[tag] = name as OptionalColumn
+const holdsText = names.map(name => name! in textTags)
+
+/** @throws if this version does not know the tag */
+export function columnOf (tag: number): OptionalColumn {
+  const name = names[tag]
+  if (name === undefined) throw new Error(`column ${tag} of a pending message is from a later version of RingMQ`)
+  return name
+}
+
+export const isTextTag = (tag: number): boolean => holdsText[tag] === true
+
+/** Sets a column whose name is known only at run time. */
+export function assignColumn (columns: OptionalColumns, tag: number, value: number | string): void {
+  ;(columns as Record<OptionalColumn, number | string>)[columnOf(tag)] = value
+}
