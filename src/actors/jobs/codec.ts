@@ -5,7 +5,8 @@
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { MessageCodec } from '../../runtime/codec.ts'
 import { Fields, textBytes } from '../../runtime/fields.ts'
-import type { ClaimJobs, FinishJob, JobCaller, JobDone, JobsClaimed, JobsPut, PutJobs } from './messages.ts'
+import { hasOptions } from '../../base/domain/job-options.ts'
+import type { ClaimJobs, FinishJob, JobCaller, JobDone, JobsClaimed, JobsPut, NewJob, PutJobs } from './messages.ts'
 
 /** A caller is `principal | host | listener`. It ends its message, and takes no bytes if it is absent. */
 function callerBytes (caller: JobCaller | undefined): number {
@@ -24,13 +25,54 @@ const readCaller = (fields: Fields): JobCaller => ({
   listener: fields.text()!
 })
 
-/** replyTo u32 | correlation u32 | jobs: priority f64 | delay ms f64 | ttr ms f64 | tube | idempotency key | body */
+const policies = [undefined, 'fail', 'run'] as const
+
+/** A job's options are `keep ms f64 | parent i32 | policy i32 | key`, with 0 or null for those that are absent. */
+function putOptions (fields: Fields, { keepMs = 0, parent = 0, onChildFailure, key }: NewJob): void {
+  fields.putFloat64(keepMs)
+  fields.putInt32(parent)
+  fields.putInt32(policies.indexOf(onChildFailure))
+  fields.putText(key ?? null)
+}
+
+function readNewJob (fields: Fields): NewJob {
+  const priority = fields.float64()
+  const delayMs = fields.float64()
+  const ttrMs = fields.float64()
+  const tube = fields.text()!
+  const ownId = fields.text()!
+  const body = fields.bytes()
+  if (fields.int32() === 0) return { priority, delayMs, ttrMs, tube, ownId, body }
+  const keepMs = fields.float64() || undefined
+  const parent = fields.int32() || undefined
+  const onChildFailure = policies[fields.int32()]
+  return {
+    priority,
+    delayMs,
+    ttrMs,
+    tube,
+    ownId,
+    body,
+    keepMs,
+    parent,
+    onChildFailure,
+    key: fields.text() ?? undefined
+  }
+}
+
+/**
+ * replyTo u32 | correlation u32 | jobs: priority f64 | delay ms f64 | ttr ms f64 | tube | idempotency key | body |
+ * has options i32 | options
+ */
 const putJobs: MessageCodec<PutJobs> = {
   kind: 'put-jobs',
   code: 30,
   size: ({ jobs }) => {
     let bytes = 12
-    for (const { tube, ownId, body } of jobs) bytes += 28 + textBytes(tube) + textBytes(ownId) + body.length
+    for (const job of jobs) {
+      bytes += 32 + textBytes(job.tube) + textBytes(job.ownId) + job.body.length
+      if (hasOptions(job)) bytes += 16 + textBytes(job.key ?? null)
+    }
     return bytes
   },
   write: ({ replyTo, correlation, jobs }, memory, offset) => {
@@ -38,13 +80,17 @@ const putJobs: MessageCodec<PutJobs> = {
     fields.putInt32(replyTo)
     fields.putInt32(correlation)
     fields.putInt32(jobs.length)
-    for (const { priority, delayMs, ttrMs, tube, ownId, body } of jobs) {
+    for (const job of jobs) {
+      const { priority, delayMs, ttrMs, tube, ownId, body } = job
       fields.putFloat64(priority)
       fields.putFloat64(delayMs)
       fields.putFloat64(ttrMs)
       fields.putText(tube)
       fields.putText(ownId)
       fields.putBytes(body) // the one copy on the way to another thread
+      const withOptions = hasOptions(job)
+      fields.putInt32(withOptions ? 1 : 0)
+      if (withOptions) putOptions(fields, job)
     }
   },
   read: (memory, offset) => {
@@ -53,24 +99,17 @@ const putJobs: MessageCodec<PutJobs> = {
       kind: 'put-jobs',
       replyTo: fields.uint32() as ActorId,
       correlation: fields.uint32(),
-      jobs: fields.list(() => ({
-        priority: fields.float64(),
-        delayMs: fields.float64(),
-        ttrMs: fields.float64(),
-        tube: fields.text()!,
-        ownId: fields.text()!,
-        body: fields.bytes()
-      }))
+      jobs: fields.list(() => readNewJob(fields))
     }
   }
 }
 
-/** correlation u32 | error code i32 | ids f64 … | known u32 … */
+/** correlation u32 | error code i32 | ids f64 … | known u32 … | error message */
 const jobsPut: MessageCodec<JobsPut> = {
   kind: 'jobs-put',
   code: 31,
-  size: ({ ids, known }) => 16 + 8 * ids.length + 4 * known.length,
-  write: ({ correlation, errorCode, ids, known }, memory, offset) => {
+  size: ({ ids, known, errorMessage }) => 16 + 8 * ids.length + 4 * known.length + textBytes(errorMessage ?? null),
+  write: ({ correlation, errorCode, errorMessage, ids, known }, memory, offset) => {
     const fields = new Fields(memory, offset)
     fields.putInt32(correlation)
     fields.putInt32(errorCode)
@@ -78,6 +117,7 @@ const jobsPut: MessageCodec<JobsPut> = {
     for (const id of ids) fields.putFloat64(id)
     fields.putInt32(known.length)
     for (const index of known) fields.putInt32(index)
+    fields.putText(errorMessage ?? null)
   },
   read: (memory, offset) => {
     const fields = new Fields(memory, offset)
@@ -86,7 +126,8 @@ const jobsPut: MessageCodec<JobsPut> = {
       correlation: fields.uint32(),
       errorCode: fields.int32(),
       ids: fields.list(() => fields.float64()),
-      known: fields.list(() => fields.int32())
+      known: fields.list(() => fields.int32()),
+      errorMessage: fields.text() ?? undefined
     }
   }
 }
@@ -127,13 +168,16 @@ const claimJobs: MessageCodec<ClaimJobs> = {
   }
 }
 
-/** correlation u32 | error code i32 | jobs: id f64 | priority f64 | ttr ms f64 | attempts, crashes i32 | tube | body */
+/**
+ * correlation u32 | error code i32 | jobs: id f64 | priority f64 | ttr ms f64 | attempts, crashes, keeps result i32 |
+ * key | tube | body
+ */
 const jobsClaimed: MessageCodec<JobsClaimed> = {
   kind: 'jobs-claimed',
   code: 33,
   size: ({ jobs }) => {
     let bytes = 12
-    for (const { tube, body } of jobs) bytes += 36 + textBytes(tube) + body.length
+    for (const { key, tube, body } of jobs) bytes += 40 + textBytes(key ?? null) + textBytes(tube) + body.length
     return bytes
   },
   write: ({ correlation, errorCode, jobs }, memory, offset) => {
@@ -141,12 +185,14 @@ const jobsClaimed: MessageCodec<JobsClaimed> = {
     fields.putInt32(correlation)
     fields.putInt32(errorCode)
     fields.putInt32(jobs.length)
-    for (const { id, priority, ttrMs, attempts, crashes = 0, tube, body } of jobs) {
+    for (const { id, priority, ttrMs, attempts, crashes = 0, keepsResult, key, tube, body } of jobs) {
       fields.putFloat64(id)
       fields.putFloat64(priority)
       fields.putFloat64(ttrMs)
       fields.putInt32(attempts)
       fields.putInt32(crashes)
+      fields.putInt32(keepsResult === true ? 1 : 0)
+      fields.putText(key ?? null)
       fields.putText(tube)
       fields.putBytes(body)
     }
@@ -163,6 +209,8 @@ const jobsClaimed: MessageCodec<JobsClaimed> = {
         ttrMs: fields.float64(),
         attempts: fields.int32(),
         crashes: fields.int32(),
+        keepsResult: fields.int32() !== 0,
+        key: fields.text() ?? undefined,
         tube: fields.text()!,
         body: fields.bytes()
       }))
@@ -174,13 +222,17 @@ const targets = ['deleted', 'ready', 'buried'] as const
 
 /**
  * 0 replyTo u32 | 4 correlation u32 | 8 id f64 | 16 token f64 | 24 delay ms f64 | 32 priority f64 | 40 to u16 |
- * 42 flags u8 (1: postpone, 2: has error) | 43 has caller u8 | 44 error | caller
+ * 42 flags u8 (1: postpone, 2: has error, 4: has result, 8: is late, 16: result dropped) | 43 has caller u8 |
+ * 44 error | result | caller
  */
 const finishJob: MessageCodec<FinishJob> = {
   kind: 'finish-job',
   code: 34,
-  size: ({ error, caller }) => 44 + (error === undefined ? 0 : textBytes(error)) + callerBytes(caller),
-  write: ({ replyTo, correlation, id, token, delayMs, priority, to, postpone, error, caller }, memory, offset) => {
+  size: ({ error, result, caller }) =>
+    44 + (error === undefined ? 0 : textBytes(error)) + (result === undefined ? 0 : 4 + result.length) +
+    callerBytes(caller),
+  write: (message, memory, offset) => {
+    const { replyTo, correlation, id, token, delayMs, priority, to, postpone, error, result, isLate, caller } = message
     const { view } = memory
     view.setUint32(offset, replyTo, true)
     view.setUint32(offset + 4, correlation, true)
@@ -189,10 +241,13 @@ const finishJob: MessageCodec<FinishJob> = {
     view.setFloat64(offset + 24, delayMs, true)
     view.setFloat64(offset + 32, priority, true)
     view.setUint16(offset + 40, targets.indexOf(to), true)
-    view.setUint8(offset + 42, (postpone === true ? 1 : 0) | (error === undefined ? 0 : 2))
+    const present = (error === undefined ? 0 : 2) | (result === undefined ? 0 : 4)
+    const flags = (postpone === true ? 1 : 0) | (isLate === true ? 8 : 0) | (message.resultDropped === true ? 16 : 0)
+    view.setUint8(offset + 42, flags | present)
     view.setUint8(offset + 43, caller === undefined ? 0 : 1)
     const fields = new Fields(memory, offset + 44)
     if (error !== undefined) fields.putText(error)
+    if (result !== undefined) fields.putBytes(result)
     if (caller !== undefined) putCaller(fields, caller)
   },
   read: (memory, offset) => {
@@ -210,27 +265,38 @@ const finishJob: MessageCodec<FinishJob> = {
       to: targets[view.getUint16(offset + 40, true)]!,
       postpone: (flags & 1) !== 0,
       error: (flags & 2) === 0 ? undefined : fields.text()!,
+      result: (flags & 4) === 0 ? undefined : fields.bytes(),
+      resultDropped: (flags & 16) !== 0,
+      isLate: (flags & 8) !== 0,
       caller: view.getUint8(offset + 43) === 0 ? undefined : readCaller(fields)
     }
   }
 }
 
-/** 0 correlation u32 | 4 error code i32 | 8 result u32 (0: not done, 1: done, 2: done by an earlier request) */
+/**
+ * 0 correlation u32 | 4 error code i32 | 8 result u32 (0: not done, 1: done, 2: done by an earlier request) |
+ * 12 error message, only after an error
+ */
 const jobDone: MessageCodec<JobDone> = {
   kind: 'job-done',
   code: 35,
-  size: () => 12,
-  write: ({ correlation, errorCode, isDone, isRepeated }, { view }, offset) => {
+  size: ({ errorCode, errorMessage }) => errorCode === 0 ? 12 : 12 + textBytes(errorMessage ?? null),
+  write: ({ correlation, errorCode, errorMessage, isDone, isRepeated }, memory, offset) => {
+    const { view } = memory
     view.setUint32(offset, correlation, true)
     view.setInt32(offset + 4, errorCode, true)
     view.setUint32(offset + 8, isRepeated ? 2 : isDone ? 1 : 0, true)
+    if (errorCode !== 0) new Fields(memory, offset + 12).putText(errorMessage ?? null)
   },
-  read: ({ view }, offset) => {
+  read: (memory, offset) => {
+    const { view } = memory
+    const errorCode = view.getInt32(offset + 4, true)
     const done = view.getUint32(offset + 8, true)
     return {
       kind: 'job-done',
       correlation: view.getUint32(offset, true),
-      errorCode: view.getInt32(offset + 4, true),
+      errorCode,
+      errorMessage: errorCode === 0 ? undefined : new Fields(memory, offset + 12).text() ?? undefined,
       isDone: done > 0,
       isRepeated: done === 2
     }

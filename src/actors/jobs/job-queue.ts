@@ -213,7 +213,7 @@ export class JobQueue {
     if (!('replyTo' in message)) {
       if (!this.#isReady) return
       if (message.kind === 'use-tubes') this.#views.use(message, this.#now)
-      else this.#claims.endForClient(message, out)
+      else if (message.kind === 'end-claim') this.#claims.endForClient(message, out)
       return
     }
     if (!this.#isReady || !this.#access.canDecide(message as FromClient)) {
@@ -237,8 +237,11 @@ export class JobQueue {
         return this.#kicks.handle(message, out)
       case 'pause-tube':
         return this.#pauses.handle(message, out)
+      case 'find-job':
+      case 'list-tubes':
+        return this.#views.handle(message, out)
       default:
-        this.#views.handle(message, out)
+        this.#responses.reject(message, ErrorCode.UNSUPPORTED_VERSION, out)
     }
   }
 

@@ -89,8 +89,9 @@ export class JobViews {
     const read = (): void => responses.confirm(out, () => this.#respond(request, now(), dateMs(), out, done))
     // A job leaves its tube's heap as soon as a change to it is in flight. Wait for the commit, or the search would
     // reflect an uncommitted change.
-    const byState = request.kind === 'find-job' && request.id === 0 && request.state !== 'reserved'
-    const row = byState ? tubes().find(request.tube)?.lastPicked(request.state) ?? -1 : -1
+    const state = request.kind === 'find-job' && request.id === 0 ? request.state : undefined
+    const isInHeap = state === 'ready' || state === 'delayed' || state === 'buried'
+    const row = isInHeap ? tubes().find(request.tube)?.lastPicked(state) ?? -1 : -1
     if (busy.has(row)) busy.wait(row, read)
     else read()
   }
@@ -171,7 +172,7 @@ export class JobViews {
     const { rows } = this.#options.store()
     const tube = this.#options.tubes().find(name)
     const found: number[] = []
-    if (tube === undefined) return found
+    if (tube === undefined || state === 'failed' || state === 'done') return found
     let bytes = 0
     for (const row of state === 'reserved' ? this.#reservedIn(name) : tube[state].inOrder()) {
       bytes += rows.bodyBytes(row)

@@ -9,7 +9,15 @@
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { Message, Outbox, Reply, Request } from '../../runtime/actor.ts'
 
-export type JobState = 'ready' | 'delayed' | 'reserved' | 'buried'
+/**
+ * A job of a flow is `blocked` while it waits for its children, and `failed` while one of its descendants is buried.
+ * A `done` job has ended, and is kept for its result.
+ */
+export type JobState = 'ready' | 'delayed' | 'reserved' | 'buried' | 'blocked' | 'failed' | 'done'
+/** How a `done` job has ended. */
+export type JobOutcome = 'completed' | 'failed' | 'cancelled'
+/** What a buried child does to its parent: `fail` holds it back until the child is kicked, and `run` lets it run. */
+export type OnChildFailure = 'fail' | 'run'
 
 /** The longest time to run (TTR) that a job may have. The limit is the same as beanstalkd's. */
 export const ttrMsMax = 1000 * (2 ** 32 - 1)
@@ -39,9 +47,20 @@ export interface NewJob {
   readonly ownId: string
   /** The bytes are borrowed. */
   readonly body: Uint8Array
+  /** The tenant that the job belongs to, for fairness and limits. It is absent rather than ''. */
+  readonly key?: string | undefined
+  /** How long the job is kept with its result after it has ended. It is absent rather than 0. */
+  readonly keepMs?: number | undefined
+  /** The index of the job's parent in the same request, which is above the job's own. A child has no `ownId`. */
+  readonly parent?: number | undefined
+  /** The policy of the job's flow, `fail` by default. All jobs of a flow carry the same one. */
+  readonly onChildFailure?: OnChildFailure | undefined
 }
 
-/** Stores either all of the jobs or none. The response is {@link JobsPut}. */
+/**
+ * Stores either all of the jobs or none. They may include any number of flows. The sender has checked the feature
+ * level, the bounds of the options and the shape of the flows. The response is {@link JobsPut}.
+ */
 export interface PutJobs extends Request {
   readonly kind: 'put-jobs'
   readonly jobs: readonly NewJob[]
@@ -49,6 +68,9 @@ export interface PutJobs extends Request {
 export interface JobsPut extends Reply {
   readonly kind: 'jobs-put'
   readonly errorCode: number
+  /** The cause of the error, if its code does not tell. */
+  readonly errorMessage?: string | undefined
+  /** The descendants of a root whose idempotency key already existed are not stored, and have the id 0. */
   readonly ids: readonly number[]
   /** The indexes of the jobs whose idempotency keys already existed. */
   readonly known: readonly number[]
@@ -88,6 +110,9 @@ export interface ClaimedJob {
   readonly attempts: number
   /** The number of attempts that ended because the TTR expired or the worker was lost. Older leaders omit it. */
   readonly crashes?: number
+  readonly key?: string | undefined
+  /** Whether a result would be stored, because the job has `keepMs` or a parent. Workers send none if not. */
+  readonly keepsResult?: boolean | undefined
   /** The bytes are borrowed. */
   readonly body: Uint8Array
 }
@@ -122,16 +147,29 @@ export interface FinishJob extends Request, FromClient {
   readonly postpone?: boolean
   /** Why the worker releases or buries the job, in at most 256 bytes. Earlier versions ignore it. */
   readonly error?: string | undefined
+  /** The result of a job that is `deleted` with a token. A job that is not kept drops it. The bytes are borrowed. */
+  readonly result?: Uint8Array | undefined
+  /** Set if the worker has a result that it cannot send. The job completes as if there had been no space for it. */
+  readonly resultDropped?: boolean | undefined
+  /**
+   * Set on a `deleted` without a token if it comes from the worker whose reservation has ended. The job has then
+   * completed; any other delete of a flow's unreserved job cancels it.
+   */
+  readonly isLate?: boolean | undefined
 }
 /** Restarts the TTR of a reservation. The response is {@link JobDone}. */
 export interface ExtendJob extends Request, FromClient {
   readonly kind: 'extend-job'
   readonly id: number
   readonly token: number
+  /** Replaces the job's progress, which the leader keeps in memory. The bytes are borrowed. */
+  readonly progress?: Uint8Array | undefined
 }
 export interface JobDone extends Reply {
   readonly kind: 'job-done'
   readonly errorCode: number
+  /** The cause of the error, if its code does not tell. */
+  readonly errorMessage?: string | undefined
   /** False if the job is gone or not in the required state, in which case nothing has changed. */
   readonly isDone: boolean
   /** Whether an earlier request with the same token had already made the change, so that this one was a retry. */
@@ -196,8 +234,8 @@ export interface SeenJob extends Omit<ClaimedJob, 'body'> {
   /** The delay that the job was put or released with. */
   readonly delayMs: number
   /**
-   * The time until a delayed job is due or a reservation expires. It is 0 in other states, and once the time has
-   * passed.
+   * The time until a delayed job is due, or a reservation or a done job expires. It is 0 in other states, and once the
+   * time has passed.
    */
   readonly remainingMs: number
   /**
@@ -210,10 +248,119 @@ export interface SeenJob extends Omit<ClaimedJob, 'body'> {
   readonly releases: number
   readonly buries: number
   readonly kicks: number
-  /** The last error that a worker has reported to this leader. Like the body, it is sent only on request. */
+  /** Why the last attempt has failed. Like the body, it is sent only on request. */
   readonly lastError?: string | undefined
-  /** The bytes are borrowed. Empty if the body was not requested. */
+  /** Like the body, it is sent only on request. The bytes are borrowed. */
+  readonly progress?: Uint8Array | undefined
+  readonly keepMs?: number | undefined
+  /** The id of the job's parent. */
+  readonly parent?: number | undefined
+  /** The number of the job's children that still exist, and of those that are not done. */
+  readonly children?: number | undefined
+  readonly unfinishedChildren?: number | undefined
+  /** Present for the jobs of a flow. */
+  readonly onChildFailure?: OnChildFailure | undefined
+  /** Present for a done job. */
+  readonly outcome?: JobOutcome | undefined
+  /** Whether a done job's result was not stored, for lack of space. */
+  readonly resultDropped?: boolean | undefined
+  /** For a done job, this is its result. The bytes are borrowed. Empty if the body was not requested. */
   readonly body: Uint8Array
+}
+
+/** How far a job has come. Unlike a {@link SeenJob}, it needs no read from disk unless the job has a result. */
+export interface JobStatus {
+  readonly id: number
+  /** `unknown` stands for a job that does not exist or that the caller may not read. Its tube is ''. */
+  readonly state: JobState | 'unknown'
+  readonly tube: string
+  /** Present for a done job. */
+  readonly outcome?: JobOutcome | undefined
+  /** Absent or empty if the job has no result. The bytes are borrowed. */
+  readonly result?: Uint8Array | undefined
+  readonly resultDropped?: boolean | undefined
+  /** The bytes are borrowed. */
+  readonly progress?: Uint8Array | undefined
+  /** For a job in the state `failed`, this is the error of a buried descendant if the caller may read that. */
+  readonly lastError?: string | undefined
+}
+/** A response ends with the job that takes its results beyond 1 MiB. */
+export interface JobStatuses extends Reply {
+  readonly kind: 'job-statuses'
+  readonly errorCode: number
+  readonly jobs: readonly JobStatus[]
+  /** Whether jobs were left out to keep the response small. */
+  readonly hasMore: boolean
+}
+
+/** Reads the statuses of jobs without waiting. The response, {@link JobStatuses}, has them in the order of `ids`. */
+export interface FindStatuses extends Request, FromClient {
+  readonly kind: 'find-statuses'
+  readonly ids: readonly number[]
+}
+
+/**
+ * Lists the children of jobs, parent by parent and then by id. The response is {@link ChildrenListed}. An unknown
+ * parent, or one that the caller may not read, has no children; a child that the caller may not read is `unknown`.
+ */
+export interface ListChildren extends Request, FromClient {
+  readonly kind: 'list-children'
+  readonly parents: readonly number[]
+  /** The children of the first parent start after this id. */
+  readonly after: number
+  /** The maximum number of children in the response. */
+  readonly limit: number
+}
+export interface ChildrenListed extends Omit<JobStatuses, 'kind'> {
+  readonly kind: 'children-listed'
+  /** How many of `jobs` belong to each parent. With `hasMore`, the list ends at the first parent that has more. */
+  readonly counts: readonly number[]
+}
+
+/**
+ * Waits until jobs have *settled*: they are done, buried, failed or unknown. The leader keeps the ids under the token
+ * between requests, so that a client that waits for thousands of jobs sends each id once.
+ *
+ * The response, {@link JobStatuses}, has the jobs that have settled since the previous one, including added jobs that
+ * had settled before, and they leave the wait. It is sent as soon as there is one, when `waitMs` has passed, or when
+ * the next request with the token arrives. A job that is not kept and ends during the wait is reported as done.
+ *
+ * The leader forgets a wait that has had no request in flight for {@link idleWaitMsMax}, and then rejects its token
+ * with FETCH_SESSION_ID_NOT_FOUND. After any error or lost response, the client starts over with a new token.
+ */
+export interface WaitJobs extends Request, FromClient {
+  readonly kind: 'wait-jobs'
+  readonly token: number
+  /** Whether this is the first request with the token. */
+  readonly isNew: boolean
+  /** The ids that leave the wait, and then those that join it. */
+  readonly remove: readonly number[]
+  readonly add: readonly number[]
+  readonly waitMs: number
+}
+export const idleWaitMsMax = 10_000
+/** Makes the leader respond to the waiting request with this token and forget its ids. */
+export interface EndWait extends Message, FromClient {
+  readonly kind: 'end-wait'
+  readonly token: number
+}
+
+/** The limits of a tube. 0 means unlimited. */
+export interface TubeLimits {
+  /** The maximum number of reserved jobs in the tube, and of those with the same key. */
+  readonly concurrency: number
+  readonly keyConcurrency: number
+  /** At most `rate` jobs are reserved in `perMs`, and `burst` at once. A `burst` of 0 equals `rate`. */
+  readonly rate: number
+  readonly perMs: number
+  readonly burst: number
+  readonly attemptsMax: number
+}
+/** Replaces all limits of a tube, which need not exist. {@link ListTubes} reads them. The response is a `JobDone`. */
+export interface SetLimits extends Request {
+  readonly kind: 'set-limits'
+  readonly tube: string
+  readonly limits: TubeLimits
 }
 
 /** Stops handing out the tube's jobs for `pauseMs`. The response is {@link JobDone}, with false for an unknown tube. */
@@ -245,6 +392,19 @@ export interface TubeCounts {
   readonly delayed: number
   readonly reserved: number
   readonly buried: number
+  /** Each job counts in one state only. Older leaders omit these three. */
+  readonly blocked?: number | undefined
+  readonly failed?: number | undefined
+  readonly done?: number | undefined
+  /** Absent if the tube has no limits. */
+  readonly limits?: TubeLimits | undefined
+  /** Why the tube's ready jobs are not handed out. Absent if one can be. */
+  readonly heldBy?: 'pause' | 'concurrency' | 'rate' | 'keyConcurrency' | undefined
+  /** The number of keys that have jobs in the tube, and of those that have reached `keyConcurrency`. */
+  readonly keys?: number | undefined
+  readonly keysAtLimit?: number | undefined
+  /** Up to 10 keys, and only if the request names the tube. */
+  readonly busiestKeys?: readonly KeyCounts[] | undefined
   /**
    * How long the oldest ready job has been ready under this leader, to the second. In a large tube, only jobs near the
    * front are examined.
@@ -263,6 +423,11 @@ export interface TubeCounts {
   /** The length of the current pause, or 0 if the tube is not paused. */
   readonly pauseMs: number
   readonly pauseLeftMs: number
+}
+export interface KeyCounts {
+  readonly key: string
+  readonly ready: number
+  readonly reserved: number
 }
 
 /**
@@ -287,8 +452,12 @@ export type JobRequest =
   KickJobs |
   FindJob |
   PauseTube |
-  ListTubes
-export type JobMessage = JobRequest | EndClaim | UseTubes
+  ListTubes |
+  FindStatuses |
+  ListChildren |
+  WaitJobs |
+  SetLimits
+export type JobMessage = JobRequest | EndClaim | EndWait | UseTubes
 
 /**
  * Whether a request is idempotent. A repeated put would store its jobs twice, and a repeated kick would go on from the
@@ -307,14 +476,18 @@ const rejections = {
   'kick-jobs': { kind: 'jobs-kicked', count: 0 },
   'find-job': { kind: 'job-found', jobs: [] },
   'pause-tube': { kind: 'job-done', isDone: false, isRepeated: false },
-  'list-tubes': { kind: 'tubes-listed', tubes: [], omitted: 0 }
+  'list-tubes': { kind: 'tubes-listed', tubes: [], omitted: 0 },
+  'find-statuses': { kind: 'job-statuses', jobs: [], hasMore: false },
+  'list-children': { kind: 'children-listed', jobs: [], counts: [], hasMore: false },
+  'wait-jobs': { kind: 'job-statuses', jobs: [], hasMore: false },
+  'set-limits': { kind: 'job-done', isDone: false, isRepeated: false }
 } as const
 
 /** Responds with an error, unless the message expects no response. */
-export function reject (message: JobMessage, errorCode: number, out: Outbox): void {
+export function reject (message: JobMessage, errorCode: number, out: Outbox, errorMessage?: string): void {
   if (!('replyTo' in message)) return
   const { kind, replyTo, correlation } = message
-  const reply: Reply & { readonly errorCode: number } = { ...rejections[kind], correlation, errorCode }
+  const reply = { ...rejections[kind], correlation, errorCode, ...errorMessage !== undefined && { errorMessage } }
   out.tell(replyTo, reply)
 }
 
@@ -328,7 +501,12 @@ const kinds: ReadonlySet<string> = new Set<JobMessage['kind']>([
   'find-job',
   'pause-tube',
   'list-tubes',
+  'find-statuses',
+  'list-children',
+  'wait-jobs',
+  'set-limits',
   'end-claim',
+  'end-wait',
   'abandon-jobs',
   'use-tubes'
 ])

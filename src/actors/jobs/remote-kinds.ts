@@ -11,38 +11,52 @@ import {
   optional
 } from '../../base/encoding/guards.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
+import { jobBounds } from '../../base/domain/job-bounds.ts'
+import { problemOfJobs } from '../../base/domain/job-options.ts'
 import { remoteKind as kind } from '../../replica/remote-kind.ts'
 import type { RemoteKind, RemoteKinds } from '../../replica/link-messages.ts'
 import { idempotencyKeyBytesMax, ttrMsMax } from './messages.ts'
 import type {
   AbandonJobs,
+  ChildrenListed,
   ClaimedJob,
   ClaimJob,
   ClaimJobs,
   EndClaim,
+  EndWait,
   ExtendJob,
   FindJob,
+  FindStatuses,
   FinishJob,
   JobCaller,
   JobDone,
   JobFound,
   JobMessage,
+  JobOutcome,
   JobsClaimed,
   JobsKicked,
   JobsPut,
   JobState,
+  JobStatus,
+  JobStatuses,
+  KeyCounts,
   KickJobs,
+  ListChildren,
   ListTubes,
   NewJob,
+  OnChildFailure,
   PauseTube,
   PutJobs,
   SeenJob,
+  SetLimits,
   TubeCounts,
+  TubeLimits,
   TubesListed,
-  UseTubes
+  UseTubes,
+  WaitJobs
 } from './messages.ts'
 
-type RemoteReply = JobsPut | JobsClaimed | JobDone | JobsKicked | JobFound | TubesListed
+type RemoteReply = JobsPut | JobsClaimed | JobDone | JobsKicked | JobFound | TubesListed | JobStatuses | ChildrenListed
 
 /** No real request has a longer list, so a longer one is treated as malformed. */
 const listMax = 1_000_000
@@ -55,13 +69,22 @@ const isUint32 = integerOf(0, 2 ** 32 - 1)
 const isTube: Guard<string> = (value): value is string =>
   typeof value === 'string' && value.length > 0 && Buffer.byteLength(value) <= 200
 const isTubeOrNone: Guard<string> = (value): value is string => value === '' || isTube(value)
-const isState = oneOf<JobState>('ready', 'delayed', 'reserved', 'buried')
+const isState = oneOf<JobState>('ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done')
 const isErrorCode = integerOf(-1, 2 ** 15 - 1)
 
 const isIdempotencyKey: Guard<string> = (value): value is string =>
   typeof value === 'string' && Buffer.byteLength(value) <= idempotencyKeyBytesMax
 
 const isText: Guard<string> = value => typeof value === 'string'
+const mayText = optional(isText)
+const mayBytes = optional(isBytes)
+const mayPolicy = optional(oneOf<OnChildFailure>('fail', 'run'))
+const mayOutcome = optional(oneOf<JobOutcome>('completed', 'failed', 'cancelled'))
+const isKey: Guard<string> = (value): value is string =>
+  typeof value === 'string' && value !== '' && Buffer.byteLength(value) <= jobBounds.keyBytesMax
+const mayBytesUpTo = (bytesMax: number): Guard<Uint8Array | undefined> =>
+  optional((value): value is Uint8Array => isBytes(value) && value.length <= bytesMax)
+const ids = listOf(isCount, listMax)
 const caller = optional(objectOf<JobCaller>({ principal: isText, host: isText, listener: isText }))
 
 const newJob: Guard<NewJob> = objectOf<NewJob>({
@@ -70,8 +93,15 @@ const newJob: Guard<NewJob> = objectOf<NewJob>({
   delayMs: isAmount,
   ttrMs: integerOf(1, ttrMsMax),
   ownId: isIdempotencyKey,
-  body: isBytes
+  body: isBytes,
+  key: optional(isKey),
+  keepMs: optional(isId),
+  parent: mayCount,
+  onChildFailure: mayPolicy
 })
+const areJobs = listOf(newJob, listMax)
+const newJobs: Guard<readonly NewJob[]> = (value): value is readonly NewJob[] =>
+  areJobs(value) && problemOfJobs(value) === undefined
 const described = {
   id: isId,
   tube: isTube,
@@ -79,6 +109,8 @@ const described = {
   ttrMs: isCount,
   attempts: isCount,
   crashes: mayCount,
+  key: mayText,
+  keepsResult: mayFlag,
   body: isBytes
 }
 const claimedJob = objectOf<ClaimedJob>(described)
@@ -93,7 +125,40 @@ const seenJob = objectOf<SeenJob>({
   releases: isCount,
   buries: isCount,
   kicks: isCount,
-  lastError: optional(isText)
+  lastError: mayText,
+  progress: mayBytes,
+  keepMs: mayCount,
+  parent: mayCount,
+  children: mayCount,
+  unfinishedChildren: mayCount,
+  onChildFailure: mayPolicy,
+  outcome: mayOutcome,
+  resultDropped: mayFlag
+})
+const statuses = {
+  errorCode: isErrorCode,
+  jobs: listOf(
+    objectOf<JobStatus>({
+      id: isCount,
+      state: (value): value is JobStatus['state'] => value === 'unknown' || isState(value),
+      tube: isTubeOrNone,
+      outcome: mayOutcome,
+      result: mayBytes,
+      resultDropped: mayFlag,
+      progress: mayBytes,
+      lastError: mayText
+    }),
+    listMax
+  ),
+  hasMore: isBoolean
+}
+const tubeLimits = objectOf<TubeLimits>({
+  concurrency: isCount,
+  keyConcurrency: isCount,
+  rate: isCount,
+  perMs: isCount,
+  burst: isCount,
+  attemptsMax: isCount
 })
 const tubeCounts = objectOf<TubeCounts>({
   name: isTube,
@@ -102,6 +167,14 @@ const tubeCounts = objectOf<TubeCounts>({
   delayed: isCount,
   reserved: isCount,
   buried: isCount,
+  blocked: mayCount,
+  failed: mayCount,
+  done: mayCount,
+  limits: optional(tubeLimits),
+  heldBy: optional(oneOf('pause', 'concurrency', 'rate', 'keyConcurrency')),
+  keys: mayCount,
+  keysAtLimit: mayCount,
+  busiestKeys: optional(listOf(objectOf<KeyCounts>({ key: isText, ready: isCount, reserved: isCount }), listMax)),
   oldestReadyMs: isAmount,
   waiting: isCount,
   using: isCount,
@@ -117,7 +190,7 @@ const tubeUse: Guard<readonly [string, number, number]> = (value): value is read
   Array.isArray(value) && value.length === 3 && isTube(value[0]) && isCount(value[1]) && isCount(value[2])
 
 const kinds: Readonly<Record<JobMessage['kind'] | RemoteReply['kind'], RemoteKind>> = {
-  'put-jobs': kind<PutJobs>({ jobs: listOf(newJob, listMax) }, 'jobs-put'),
+  'put-jobs': kind<PutJobs>({ jobs: newJobs }, 'jobs-put'),
   'claim-jobs': kind<ClaimJobs>(
     { tubes: listOf(isTube, listMax), limit: isId, token: isId, waitMs: isAmount, caller },
     'jobs-claimed'
@@ -130,10 +203,18 @@ const kinds: Readonly<Record<JobMessage['kind'] | RemoteReply['kind'], RemoteKin
     delayMs: isAmount,
     priority: integerOf(-1, 2 ** 32 - 1),
     postpone: mayFlag,
-    error: optional(isText),
+    error: mayText,
+    result: mayBytesUpTo(jobBounds.resultBytesMax),
+    resultDropped: mayFlag,
+    isLate: mayFlag,
     caller
   }, 'job-done'),
-  'extend-job': kind<ExtendJob>({ id: isCount, token: isCount, caller }, 'job-done'),
+  'extend-job': kind<ExtendJob>({
+    id: isCount,
+    token: isCount,
+    progress: mayBytesUpTo(jobBounds.progressBytesMax),
+    caller
+  }, 'job-done'),
   'kick-jobs': kind<KickJobs>({ tube: isTube, limit: isCount }, 'jobs-kicked'),
   'find-job': kind<FindJob>(
     { id: isCount, tube: isTubeOrNone, state: isState, limit: isId, withBody: isBoolean, caller },
@@ -141,15 +222,30 @@ const kinds: Readonly<Record<JobMessage['kind'] | RemoteReply['kind'], RemoteKin
   ),
   'pause-tube': kind<PauseTube>({ tube: isTube, pauseMs: isAmount }, 'job-done'),
   'list-tubes': kind<ListTubes>({ tube: isTubeOrNone, limit: isCount, caller }, 'tubes-listed'),
+  'find-statuses': kind<FindStatuses>({ ids, caller }, 'job-statuses'),
+  'list-children': kind<ListChildren>({ parents: ids, after: isCount, limit: isId, caller }, 'children-listed'),
+  'wait-jobs': kind<WaitJobs>(
+    { token: isId, isNew: isBoolean, remove: ids, add: ids, waitMs: isAmount, caller },
+    'job-statuses'
+  ),
+  'set-limits': kind<SetLimits>({ tube: isTube, limits: tubeLimits }, 'job-done'),
+  'end-wait': kind<EndWait>({ token: isId, caller }),
   'end-claim': kind<EndClaim>({ token: isId, isAbandoned: mayFlag, caller }),
   'abandon-jobs': kind<AbandonJobs>({ tokens: listOf(isId, listMax), postpone: mayFlag }, 'job-done'),
   'use-tubes': kind<UseTubes>({ from: integerOf<ActorId>(0), tubes: listOf(tubeUse, listMax) }),
 
-  'jobs-put': kind<JobsPut>({ errorCode: isErrorCode, ids: listOf(isId, listMax), known: listOf(isCount, listMax) }),
+  'jobs-put': kind<JobsPut>({ errorCode: isErrorCode, errorMessage: mayText, ids, known: listOf(isCount, listMax) }),
   'jobs-claimed': kind<JobsClaimed>({ errorCode: isErrorCode, jobs: listOf(claimedJob, listMax) }),
-  'job-done': kind<JobDone>({ errorCode: isErrorCode, isDone: isBoolean, isRepeated: isBoolean }),
+  'job-done': kind<JobDone>({
+    errorCode: isErrorCode,
+    errorMessage: mayText,
+    isDone: isBoolean,
+    isRepeated: isBoolean
+  }),
   'jobs-kicked': kind<JobsKicked>({ errorCode: isErrorCode, count: isCount }),
   'job-found': kind<JobFound>({ errorCode: isErrorCode, jobs: listOf(seenJob, listMax) }),
+  'job-statuses': kind<JobStatuses>(statuses),
+  'children-listed': kind<ChildrenListed>({ ...statuses, counts: listOf(isCount, listMax) }),
   'tubes-listed': kind<TubesListed>({ errorCode: isErrorCode, tubes: listOf(tubeCounts, listMax), omitted: isCount })
 }
 

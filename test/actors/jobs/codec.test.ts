@@ -9,6 +9,7 @@ type Hot = PutJobs | JobsPut | ClaimJobs | JobsClaimed | FinishJob | JobDone
 
 const requested = { replyTo: 7 as ActorId, correlation: 0xfffffffe }
 const responded = { correlation: 0xfffffffe, errorCode: -1 }
+const answered = { ...responded, errorMessage: undefined }
 const sizes = [0, 1, 3000]
 const job = { tube: 'Grüße €', priority: 2 ** 32 - 1, ttrMs: 2 ** 32 - 1 }
 
@@ -26,8 +27,16 @@ const messages: readonly Hot[] = [
       body: new Uint8Array(size).fill(7)
     }))
   },
-  { kind: 'jobs-put', ...responded, ids: [], known: [] },
-  { kind: 'jobs-put', ...responded, ids: [1, Number.MAX_SAFE_INTEGER], known: [1] },
+  {
+    kind: 'put-jobs',
+    ...requested,
+    jobs: [
+      { key: 'Zoë', keepMs: undefined, parent: 1, onChildFailure: 'run' as const },
+      { key: undefined, keepMs: 604_800_000, parent: undefined, onChildFailure: undefined }
+    ].map(options => ({ ...job, ...options, delayMs: 0, ownId: '', body: new Uint8Array(2) }))
+  },
+  { kind: 'jobs-put', ...responded, errorMessage: 'too many keys', ids: [], known: [] },
+  { kind: 'jobs-put', ...answered, ids: [1, Number.MAX_SAFE_INTEGER], known: [1] },
   ...callers.map(caller => ({
     kind: 'claim-jobs' as const,
     ...requested,
@@ -46,6 +55,8 @@ const messages: readonly Hot[] = [
       id: Number.MAX_SAFE_INTEGER,
       attempts: 3,
       crashes: 2,
+      keepsResult: size === 1,
+      key: size === 0 ? undefined : 'Zoë',
       body: new Uint8Array(size).fill(9)
     }))
   },
@@ -59,11 +70,14 @@ const messages: readonly Hot[] = [
     to,
     postpone: to === 'ready',
     error: to === 'deleted' ? undefined : 'Error: größer',
+    result: to === 'ready' ? undefined : Uint8Array.of(1, 2, 3),
+    resultDropped: to === 'buried',
+    isLate: to === 'deleted',
     caller
   }))),
-  { kind: 'job-done', ...responded, isDone: true, isRepeated: false },
-  { kind: 'job-done', ...responded, isDone: true, isRepeated: true },
-  { kind: 'job-done', ...responded, isDone: false, isRepeated: false }
+  { kind: 'job-done', ...answered, errorCode: 0, isDone: true, isRepeated: false },
+  { kind: 'job-done', ...answered, isDone: true, isRepeated: true },
+  { kind: 'job-done', ...responded, errorMessage: 'too many tubes', isDone: false, isRepeated: false }
 ]
 
 t.test('each hot message', async t => {
