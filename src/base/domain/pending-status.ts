@@ -11,6 +11,12 @@ export const PendingStatus = {
   cancelled: 5,
   rolledBack: 6,
   /** The message is no longer pending, and the broker has forgotten its outcome. */
-  ended: 7
+  ended: 7,
+  /** A message that waits to be released. */
+  held: 8,
+  /** A held message that was not released in time. */
+  expired: 9,
+  /** A later message took over this one's idempotency key. */
+  replaced: 10
 } as const
 export type PendingStatus = typeof PendingStatus[keyof typeof PendingStatus]

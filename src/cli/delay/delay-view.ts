@@ -16,6 +16,14 @@ export function messageAsText (
   switch (state) {
     case 'waiting':
       return `${name} is due at ${due!.toISOString()} (${distanceAsText(due!.getTime(), nowMs)})`
+    case 'held':
+      return `${name} is held until it is released, or expires at ${due!.toISOString()} (${
+        distanceAsText(due!.getTime(), nowMs)
+      })`
+    case 'expired':
+      return `${name} expired: it was held, and not released in time`
+    case 'replaced':
+      return `${name} was replaced by a later message with the same idempotency key`
     case 'delivered':
       return `${name} was delivered${
         deliveredOffset === null ? '' : `: ${topic}, partition ${partition}, offset ${deliveredOffset}`

@@ -1,0 +1,30 @@
+/**
+ * The headers of conditional delivery, which clients write and a partition's leader reads. `ID` is the idempotency key
+ * of a pending message in the same partition.
+ *
+ * | header | effect |
+ * |---|---|
+ * | `ringmq-delay-cancel=ID` | cancels that message |
+ * | `ringmq-delay-release=ID` | releases that held message, whose delay counts from then |
+ * | `ringmq-delay-replace=ID` | cancels that message, if there is one, and takes its key |
+ * | `ringmq-delay-hold-ms=N` | holds this message until it is released; after N ms it expires |
+ * | `ringmq-delay-priority=N` | among due messages, the smallest goes first |
+ *
+ * A replacement acts when it is stored. A cancel or release acts when the message that carries it is delivered, which
+ * for a message without a delay is the same moment.
+ */
+export const conditionHeaders = {
+  cancel: 'ringmq-delay-cancel',
+  release: 'ringmq-delay-release',
+  replace: 'ringmq-delay-replace',
+  hold: 'ringmq-delay-hold-ms',
+  priority: 'ringmq-delay-priority'
+} as const
+
+/** What a signal does to the message that it names. The numbers of `cancel` and `release` are stored in the log. */
+export const SignalAction = { none: 0, cancel: 1, release: 2, replace: 3 } as const
+export type SignalAction = typeof SignalAction[keyof typeof SignalAction]
+
+/** The priority of a message without the header, the same as a job's. */
+export const defaultMessagePriority = 1024
+export const messagePriorityMax = 2 ** 31 - 1
