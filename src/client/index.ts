@@ -40,7 +40,14 @@ export type { FetchOptions, FetchResult, Reader, ReaderOptions, ReadFrom } from 
 export type { Table, TableChange, TableInput, TableOptions } from './table/table.ts'
 export type { PortionContext, PortionWorker } from './consumer/batch-work.ts'
 export type { ConsumedMessage, NextOffset } from './consumer/consumed-message.ts'
-export type { DelayedMessage, DelayedStats, MessageName, OwnName } from './delayed/delayed-message.ts'
+export type {
+  DelayedMessage,
+  DelayedOutcome,
+  DelayedStats,
+  MessageName,
+  OutcomeListener,
+  OwnName
+} from './delayed/delayed-message.ts'
 export type {
   Bytes,
   CallOptions,
@@ -53,6 +60,7 @@ export type {
 } from './arguments.ts'
 export type {
   DelayedProducer,
+  DelayedProducerOptions,
   DelayedStatsOptions,
   DelayLevel,
   DelayOptions,

@@ -8,7 +8,7 @@ import type { Cluster, ClusterOptions } from './cluster/cluster.ts'
 import { Consumer } from './consumer/consumer.ts'
 import type { ConsumerOptions, TransactionalConsumerOptions } from './consumer/consumer-options.ts'
 import { type CloseOptions, Runs } from './runs.ts'
-import { DelayedProducer } from './delayed/delayed-producer.ts'
+import { DelayedProducer, type DelayedProducerOptions } from './delayed/delayed-producer.ts'
 import { RingMQError } from './errors/error.ts'
 import { LazyParts } from './producer/lazy-parts.ts'
 import type { OpenClient } from './open-client.ts'
@@ -19,7 +19,6 @@ import { type ProducerOptions, producerSettings } from './producer/producer-opti
 import { Reader, type ReaderOptions } from './reader/reader.ts'
 import { DeadLetters, type DeadLettersOptions } from './retries/dead-letters.ts'
 import { RetryingConsumer, type RetryingConsumerOptions } from './retries/retrying-consumer.ts'
-import type { SerializerOptions } from './producer/serializers.ts'
 import { type TransactionOptions, TransactionProducer } from './half/transaction-producer.ts'
 import { Table, type TableOptions } from './table/table.ts'
 import { TransactionalConsumer } from './transactions/transactional-consumer.ts'
@@ -83,9 +82,11 @@ export class RingMQ {
     return new Admin(this.#open)
   }
 
-  /** Returns a producer for delayed messages. Without serializers, every call returns the same instance. */
-  delayedProducer<Key = Bytes, Value = Bytes> (options?: SerializerOptions<Key, Value>): DelayedProducer<Key, Value> {
-    return this.#delayedProducer.serializing(options?.serializers)
+  /** Returns a producer for delayed messages. Without options, every call returns the same instance. */
+  delayedProducer<Key = Bytes, Value = Bytes> (
+    options?: DelayedProducerOptions<Key, Value>
+  ): DelayedProducer<Key, Value> {
+    return this.#delayedProducer.withOptions(options)
   }
 
   /**

@@ -35,6 +35,26 @@ export interface DelayedMessage {
   readonly deliveredOffset: number | null
 }
 
+/** How a delayed message has ended. */
+export interface DelayedOutcome {
+  readonly id: string
+  /** The idempotency key that the message was sent with, or null if it has none. */
+  readonly ownId: string | null
+  readonly topic: string
+  readonly partition: number
+  /**
+   * A message that was replaced is `cancelled`, and a held one that was never released is `expired`. `ended` and
+   * `unknown` mean that the message no longer waits, but that the broker cannot say whether it was delivered: it has
+   * forgotten the outcome, or the topic was deleted.
+   */
+  readonly state: 'delivered' | 'cancelled' | 'expired' | 'ended' | 'unknown'
+  /** The offset at which consumers find the message, or null if it is not known to be delivered. */
+  readonly deliveredOffset: number | null
+}
+
+/** Receives the outcome of a delayed message. The client does not await it, and prints its errors. */
+export type OutcomeListener = (outcome: DelayedOutcome) => unknown
+
 /** Counts of delayed messages. A partition's delivered and cancelled counts restart when it gets a new leader. */
 export interface DelayedStats {
   /** The sum of `pending`, `delivered` and `cancelled`. */

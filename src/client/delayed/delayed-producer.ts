@@ -18,15 +18,16 @@ import {
   topicProblem,
   unlessAborted
 } from '../arguments.ts'
-import type { DelayedMessage, DelayedStats, MessageName } from './delayed-message.ts'
+import type { DelayedMessage, DelayedStats, MessageName, OutcomeListener } from './delayed-message.ts'
 import type { DelayedReports } from './delayed-list.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
 import type { Delay, DelayedWriter } from './delayed-writer.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { LazyParts } from '../producer/lazy-parts.ts'
 import { parseMessageId } from './message-id.ts'
+import type { OutcomeWatch } from './outcome-watch.ts'
 import { messageToSendProblem, namedPartition, produceFields } from '../producer/message-to-send.ts'
-import { type AnySerializers, checkSerializers, serialized } from '../producer/serializers.ts'
+import { type AnySerializers, checkSerializers, serialized, type SerializerOptions } from '../producer/serializers.ts'
 import { warnOnce } from '../warnings.ts'
 
 /** One of the predefined delays, given by its duration or by its level from 1 to 18. */
@@ -50,6 +51,16 @@ export type DelayLevel =
   16 |
   17 |
   18
+
+/** Options of `client.delayedProducer`. */
+export interface DelayedProducerOptions<Key = Bytes, Value = Bytes> extends SerializerOptions<Key, Value> {
+  /**
+   * Called once for each message that this producer has stored, when the message has been delivered or has ended
+   * otherwise. The client remembers the messages in its memory, so calls end when it is closed. Work that must not be
+   * missed belongs in a consumer.
+   */
+  readonly onOutcome?: OutcomeListener | undefined
+}
 
 /** Options of the calls that send a delayed message. */
 export interface DelayOptions extends CallOptions {
@@ -80,23 +91,36 @@ export interface DelayedParts {
   readonly writer: DelayedWriter
   readonly messages: DelayedMessages
   readonly reports: DelayedReports
+  readonly outcomes: OutcomeWatch
 }
 
 /** Sends messages to any topic for later delivery. Every failure is a `RingMQError`. */
 export class DelayedProducer<Key = Bytes, Value = Bytes> {
   readonly #parts: LazyParts<DelayedParts>
   readonly #serializers: AnySerializers | undefined
+  readonly #onOutcome: OutcomeListener | undefined
 
   /** Get an instance from `client.delayedProducer()`. @internal */
-  constructor (parts: LazyParts<DelayedParts>, serializers?: AnySerializers) {
+  constructor (parts: LazyParts<DelayedParts>, serializers?: AnySerializers, onOutcome?: OutcomeListener) {
     this.#parts = parts
     this.#serializers = serializers
+    this.#onOutcome = onOutcome
   }
 
-  /** Returns a producer with these serializers that shares this producer's batches. @internal */
-  serializing<K, V> (serializers: AnySerializers | undefined): DelayedProducer<K, V> {
-    if (serializers === undefined) return this as DelayedProducer<never, never> as DelayedProducer<K, V>
-    return new DelayedProducer(this.#parts, checkSerializers(serializers))
+  /** Returns a producer with these options that shares this producer's batches. @internal */
+  withOptions<K, V> (options: DelayedProducerOptions<K, V> | undefined): DelayedProducer<K, V> {
+    const { serializers, onOutcome } = options ?? {}
+    if (onOutcome !== undefined && typeof onOutcome !== 'function') {
+      throw invalidArgument('onOutcome', onOutcome, 'a function')
+    }
+    if (serializers === undefined && onOutcome === undefined) {
+      return this as DelayedProducer<never, never> as DelayedProducer<K, V>
+    }
+    return new DelayedProducer(
+      this.#parts,
+      serializers === undefined ? undefined : checkSerializers(serializers),
+      onOutcome
+    )
   }
 
   /**
@@ -258,8 +282,14 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     }
     const delay = { header, value, ownId }
     const { loaded } = this.#parts
-    if (loaded !== undefined && options?.signal === undefined) return loaded.writer.put(message, delay)
-    return unlessAborted(options?.signal, () => this.#parts.use(({ writer }) => writer.put(message, delay)))
+    if (loaded !== undefined && options?.signal === undefined) return this.#send(loaded, message, delay)
+    return unlessAborted(options?.signal, () => this.#parts.use(parts => this.#send(parts, message, delay)))
+  }
+
+  #send ({ writer, outcomes }: DelayedParts, message: RawMessage, delay: Delay): Promise<{ id: string }> {
+    return this.#onOutcome === undefined
+      ? writer.put(message, delay)
+      : outcomes.follow(writer, message, delay, this.#onOutcome)
   }
 
   #request (
