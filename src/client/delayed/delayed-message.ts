@@ -43,11 +43,11 @@ export interface DelayedOutcome {
   readonly topic: string
   readonly partition: number
   /**
-   * A message that was replaced is `cancelled`, and a held one that was never released is `expired`. `ended` and
-   * `unknown` mean that the message no longer waits, but that the broker cannot say whether it was delivered: it has
-   * forgotten the outcome, or the topic was deleted.
+   * A held message that was not released in time is `expired`. `ended` and `unknown` mean that the message no longer
+   * waits, but that the broker cannot say whether it was delivered: it has forgotten the outcome, or the topic was
+   * deleted.
    */
-  readonly state: 'delivered' | 'cancelled' | 'expired' | 'ended' | 'unknown'
+  readonly state: 'delivered' | 'cancelled' | 'replaced' | 'expired' | 'ended' | 'unknown'
   /** The offset at which consumers find the message, or null if it is not known to be delivered. */
   readonly deliveredOffset: number | null
 }
