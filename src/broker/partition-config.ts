@@ -4,6 +4,7 @@ import { heldBy, isInternal, jobsTopic } from '../base/domain/internal-topics.ts
 import { dedupMessagesMax, hasCleanupPolicy, topicSetting } from '../base/config/topic-config.ts'
 import type { CompactionConfig, PartitionConfig } from '../actors/partition/messages.ts'
 import type { LogConfig } from '../log/log.ts'
+import { Codec } from '../record/compression.ts'
 
 type TopicConfig = Readonly<Record<string, string>>
 
@@ -98,6 +99,7 @@ export function partitionConfig (config: BrokerConfig, topic: TopicConfig): Part
     timestampBeforeMaxMs: timestampLimit('message.timestamp.before.max.ms'),
     usesAppendTime,
     storesUncompressed: topic['compression.type'] === 'uncompressed',
+    waitingCodec: (Codec as Partial<Record<string, Codec>>)[topic['compression.type'] ?? 'producer'],
     checkRecords: config.logCheckRecords,
     delaysByHeaders: topic['ringmq.delay'] === 'true',
     delayMsMax: number(config, topic, 'ringmq.delay.max'),

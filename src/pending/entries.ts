@@ -132,6 +132,13 @@ export class EntryWriter {
     this.#view = new DataView(this.bytes.buffer)
   }
 
+  /** Copies a whole body to {@link end}. */
+  body (bytes: Uint8Array): void {
+    this.reserve(bytes.length)
+    this.bytes.set(bytes, this.end)
+    this.end += bytes.length
+  }
+
   put (index: number, columns: Columns, bodyBytes: number): void {
     this.#begin(ControlType.put, 4 + columnBytesMax)
     this.#entriesView.setUint32(this.#entriesEnd, index)

@@ -27,7 +27,9 @@ const numberTags = {
   parent: 14,
   onChildFailure: 15,
   /** How a job that is done has ended. */
-  outcome: 16
+  outcome: 16,
+  /** Where a compressed body lies in its pack, see packs.ts. */
+  pack: 26
 } as const
 
 const textTags = {

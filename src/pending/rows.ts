@@ -9,6 +9,7 @@ import { OffsetTable } from './offset-table.ts'
 import type { Columns, JobColumns } from './entries.ts'
 import { type JobArrays, JobTable } from './job-table.ts'
 import { OptionalTable } from './optional-table.ts'
+import { unpackedBytesOf } from './packs.ts'
 
 /** The states of a row. Their numbers are stored in the log. */
 export const RowState = {
@@ -128,7 +129,7 @@ export class Rows {
   get count (): number {
     return this.#byId.count
   }
-  /** The total size of all bodies. */
+  /** The total size of all bodies, as they are stored. */
   get bytes (): number {
     return this.#bytes
   }
@@ -163,8 +164,9 @@ export class Rows {
   countIn (state: number): number {
     return this.#counts[state]!
   }
+  /** Returns the size of the body once it is read. A compressed body takes less in its {@link place}. */
   bodyBytes (row: number): number {
-    return this.#sizes[row]!
+    return (this.optional.has(row) && unpackedBytesOf(this.optional.number(row, 'pack'))) || this.#sizes[row]!
   }
   rare (row: number): Readonly<Rare> {
     return this.jobs?.get(row) ?? this.#rare.get(row) ?? plain

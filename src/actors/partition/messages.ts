@@ -4,6 +4,7 @@ import type { LogConfig, ReadPlan } from '../../log/log.ts'
 import type { TimestampPlan } from '../../log/timestamp-search.ts'
 import type { AppendProblem } from '../../base/domain/append-problem.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
+import type { Codec } from '../../record/compression.ts'
 import type { DedupConfig } from './deduplication.ts'
 import type { HalfPoll, HalfPollEnd, PendingRequest } from './pending-messages.ts'
 
@@ -247,6 +248,8 @@ export interface PartitionConfig extends LogConfig {
   readonly usesAppendTime?: boolean
   /** Whether the leader decompresses batches before it stores them, `compression.type`. */
   readonly storesUncompressed?: boolean
+  /** The codec of waiting messages, `compression.type`. It is undefined if each producer chooses. */
+  readonly waitingCodec?: Codec | undefined
   /** Whether the records inside a client's batch are validated. */
   readonly checkRecords: boolean
   /**

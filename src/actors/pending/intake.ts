@@ -11,12 +11,14 @@
 import { appendErrorCode, AppendProblem, type AppendRejection } from '../../base/domain/append-problem.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Offset } from '../../base/domain/ids.ts'
+import { packBodies } from '../../pending/body-packer.ts'
 import { DelayedBatch, mayDelay } from '../../pending/delayed-batch.ts'
 import { EntryWriter, joinedFlag, transactionFlag } from '../../pending/entries.ts'
 import { HalfTerms } from '../../pending/half-terms.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import { Codec, CompressionError, decompress, UnpackedSizeError } from '../../record/compression.ts'
 import { ControlType } from '../../record/control-types.ts'
+import type { HiddenFrame } from '../../record/hidden-batch.ts'
 import {
   baseSequenceOf,
   batchHeaderBytes,
@@ -45,6 +47,8 @@ export interface IntakeLimits {
   readonly pendingRowsMax: number
   /** The time until the first check of a half message that does not specify its own. */
   readonly halfTimeoutMs: number
+  /** The codec of waiting messages. By default it is that of the producer's batch. */
+  readonly waitingCodec?: Codec | undefined
 }
 
 /** The result of appending a batch with delayed messages. */
@@ -80,6 +84,8 @@ export class Intake {
   #inFlight: InFlight[] = []
   #rows = 0
   readonly #idempotencyKeys = new Set<string>()
+  /** Whether all brokers can read compressed bodies. */
+  mayCompress = false
 
   constructor (replica: PendingReplica, state: PendingState) {
     this.#replica = replica
@@ -164,7 +170,8 @@ export class Intake {
         )
       }
     }
-    return this.#append(records, nowMs, out)
+    const storedCodec = this.mayCompress && !prepares ? limits.waitingCodec ?? codec as Codec : Codec.none
+    return this.#append(records, storedCodec, nowMs, out)
   }
 
   /** Releases the buffer of earlier batches. */
@@ -180,7 +187,7 @@ export class Intake {
     this.#idempotencyKeys.clear()
   }
 
-  #append (records: Uint8Array, timestampMs: number, out: Outbox): Taken {
+  #append (records: Uint8Array, codec: Codec, timestampMs: number, out: Outbox): Taken {
     const { delayed, idempotencyKeys, rest } = this.#batch
     const { log } = this.#replica
     const putOffset = log.logEndOffset
@@ -194,11 +201,11 @@ export class Intake {
         baseSequence: baseSequenceOf(records, 0)
       }
       endOffset = this.#replica.append(
-        this.#entries.frame(flags, { type, offsets: lastOffsetDeltaOf(records, 0) + 1, timestampMs, producer }),
+        this.#frame(flags, { type, offsets: lastOffsetDeltaOf(records, 0) + 1, timestampMs, producer }, codec),
         out
       )
     } else {
-      this.#replica.append(this.#entries.frame(flags | joinedFlag, { type, offsets: 1, timestampMs }), out)
+      this.#replica.append(this.#frame(flags | joinedFlag, { type, offsets: 1, timestampMs }, codec), out)
       endOffset = this.#replica.append(rest, out)
       this.#state.remember(rest, putOffset + 1)
     }
@@ -212,6 +219,11 @@ export class Intake {
       baseOffset: rest === undefined ? putOffset : putOffset + 1 as Offset,
       endOffset
     }
+  }
+
+  #frame (flags: number, frame: HiddenFrame, codec: Codec): Uint8Array {
+    const batch = this.#entries.frame(flags, frame)
+    return codec === Codec.none ? batch : packBodies(batch, codec, frame)
   }
 
   /** Forgets the batches that the store has applied, because the store now counts their rows and keys. */

@@ -10,6 +10,7 @@ import type { Message } from '../../base/effect.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { PendingStatus } from '../../base/domain/pending-status.ts'
+import { featureRange, schedulesLevel } from '../../base/versions.ts'
 import { nextDue } from '../../pending/listing.ts'
 import { RowState } from '../../pending/rows.ts'
 import { PendingStore } from '../../pending/store.ts'
@@ -74,6 +75,8 @@ export type PendingMessagesOptions = PendingOptions & Omit<DeliveriesOptions, 'l
    * Returns the clock jump that the wheel has not yet accepted at the monotonic time `now`. By default there is none.
    */
   readonly clockJump?: (now: number) => ClockJump | undefined
+  /** Returns the cluster's feature level as this broker knows it. The default is the highest level. */
+  readonly featureLevel?: () => number
   readonly limits: () => HalfLimits & IntakeLimits & DeliverySettings
 }
 
@@ -133,10 +136,11 @@ export class PendingMessages extends Pending {
   }
 
   take (records: Uint8Array, prepares: boolean, now: number, out: Outbox): Taken | undefined {
-    const { state, limits, clockJump } = this.#settings
+    const { state, limits, clockJump, featureLevel } = this.#settings
     const { logEndOffset } = this.replica.log
     const isReady = this.isReady || (this.replay === undefined && this.replica.established)
     this.#intake.setClockJump(clockJump?.(now))
+    this.#intake.mayCompress = (featureLevel?.() ?? featureRange.max) >= schedulesLevel
     const taken = this.#intake.take(records, prepares, limits(), this.store, isReady, this.dateMs(now), out)
     if (taken?.errorCode === ErrorCode.NONE) state.pendingFrom ??= logEndOffset
     return taken

@@ -12,9 +12,12 @@
  */
 import type { Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/domain/ids.ts'
+import { packBodies } from '../../pending/body-packer.ts'
 import { EntryWriter } from '../../pending/entries.ts'
+import { packContentBytesMax } from '../../pending/packs.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
+import { Codec } from '../../record/compression.ts'
 import { ControlType } from '../../record/control-types.ts'
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -22,7 +25,7 @@ import type { BusyRows } from './busy-rows.ts'
 import { planRelocation } from './relocation-plan.ts'
 import type { PendingReads } from './reads.ts'
 import type { DiskSpace } from './disk-space.ts'
-import { readBodies, retryLater, type RowBodies } from './row-bodies.ts'
+import { placeToRead, readBodies, retryLater, type RowBodies } from './row-bodies.ts'
 import type { TurnShare } from './turn-share.ts'
 import { WriteWindow } from './write-window.ts'
 
@@ -30,6 +33,8 @@ const batchBytesMax = 1 << 20
 const batchRowsMax = 8192
 /** The maximum number of segment files that one batch reads from. All of them are open during the read. */
 const batchFilesMax = 32
+/** Each pack that a batch reads from is decompressed whole, however few of its messages are left. */
+const batchPacksMax = 2 * batchBytesMax / packContentBytesMax
 /** The maximum number of rows that one step examines. */
 const stepRows = 65_536
 const pauseMs = 1
@@ -46,6 +51,8 @@ interface Round {
 }
 interface Batch extends RowBodies {
   bytes: number
+  /** The codec of any of the bodies that are compressed. */
+  readonly codec: Codec
 }
 
 export interface PendingRelocationRead extends Message {
@@ -145,18 +152,26 @@ export class Relocation {
     const end = Math.min(table.end, round.next + stepRows)
     const rows: number[] = []
     const files = new Set<number>()
+    const packs = new Set<string>()
+    let codec: Codec = Codec.none
     let bytes = 0
-    while (round.next < end && rows.length < batchRowsMax && bytes < batchBytesMax && files.size < batchFilesMax) {
+    while (
+      round.next < end && rows.length < batchRowsMax && bytes < batchBytesMax && files.size < batchFilesMax &&
+      packs.size < batchPacksMax
+    ) {
       const row = round.next++
       const state = table.state(row)
       if (state === 0 || state === RowState.open || table.segment(row) >= round.end || this.#busy.has(row)) continue
       this.#busy.add(row)
       rows.push(row)
-      files.add(table.segment(row))
+      const { segment, position, packed } = placeToRead(table, row)
+      files.add(segment)
+      if (packed !== undefined) packs.add(`${segment}/${position}`)
+      codec = packed?.codec ?? codec
       bytes += table.bodyBytes(row) + this.#entryBytes
     }
     if (rows.length === 0) return this.#resume(store, pauseMs, out)
-    this.#reading = { rows, bodies: [], bytes }
+    this.#reading = { rows, bodies: [], bytes, codec }
     const finished: PendingRelocationRead = { kind: 'pending-relocation-read', relocated: this.#reading }
     const read = readBodies(this.#reading, store, this.#replica, this.#reads, finished)
     this.#reading.bytes += read.gapsBytes
@@ -164,7 +179,7 @@ export class Relocation {
     out.effect(read)
   }
 
-  #append ({ rows, bodies, bytes }: Batch, store: PendingStore, timestampMs: number, out: Outbox): void {
+  #append ({ rows, bodies, bytes, codec }: Batch, store: PendingStore, timestampMs: number, out: Outbox): void {
     const { rows: table } = store
     const entries = this.#entries
     this.#reading = undefined
@@ -175,15 +190,14 @@ export class Relocation {
         left.push(row)
         continue
       }
-      entries.reserve(body.length)
-      entries.bytes.set(body, entries.end)
-      entries.end += body.length
+      entries.body(body)
       entries.relocated(table.id(row), table.columns(row), body.length)
     }
     if (entries.count > 0) {
       this.#entryBytes = Math.max(this.#entryBytes, Math.ceil((entries.size - entries.end) / entries.count))
-      const batch = entries.frame(0, { type: ControlType.relocated, offsets: 1, timestampMs })
-      this.#appendedEnd = this.#replica.append(batch, out)
+      const frame = { type: ControlType.relocated, offsets: 1, timestampMs }
+      const batch = entries.frame(0, frame)
+      this.#appendedEnd = this.#replica.append(codec === Codec.none ? batch : packBodies(batch, codec, frame), out)
     }
     this.window.appended(bytes)
     this.#resume(store, pauseMs, out)

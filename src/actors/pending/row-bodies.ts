@@ -2,6 +2,8 @@
 import type { Effect, Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/domain/ids.ts'
 import { isBody } from '../../pending/body.ts'
+import { type PackShare, shareOf, unpack } from '../../pending/packs.ts'
+import type { BodyPlace, Rows } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { PendingReplica } from './ports.ts'
@@ -44,10 +46,16 @@ interface Part {
   readonly index: number
   readonly start: number
   readonly end: number
+  /** If it is defined, the range is the whole pack that holds the body. */
+  readonly packed: Packed | undefined
 }
+interface Packed extends PackShare {
+  readonly bodyBytes: number
+}
+interface Place extends BodyPlace, Pick<Part, 'index' | 'packed'> {}
 
 export interface BodiesRead extends Effect {
-  /** The number of bytes between the bodies that are read along with them, and so take memory too. */
+  /** The number of bytes between the bodies, or in their packs, that are read too, and so take memory. */
   readonly gapsBytes: number
 }
 
@@ -75,10 +83,7 @@ export function readBodies (
           continue
         }
         reads.pieces({ ...plan, memory: undefined }, pieces, bytes => {
-          for (const { index, start, end } of parts) {
-            const body = bytes.subarray(start, end)
-            if (isBody(body)) wanted.bodies[index] = body
-          }
+          takeBodies(bytes, parts, wanted)
           done()
         })
       }
@@ -86,16 +91,46 @@ export function readBodies (
   }
 }
 
+function takeBodies (bytes: Uint8Array, parts: readonly Part[], { bodies }: RowBodies): void {
+  let packStart = -1
+  let unpacked: Uint8Array[] = []
+  for (const { index, start, end, packed } of parts) {
+    let body: Uint8Array | undefined = bytes.subarray(start, end)
+    if (packed !== undefined) {
+      if (start !== packStart) unpacked = unpack(body, packed.codec, packed.bodyBytes)
+      packStart = start
+      // The body is copied, so that it does not keep its whole pack in memory.
+      body = unpacked[packed.index] && Buffer.from(unpacked[packed.index]!)
+    }
+    if (body !== undefined && isBody(body)) bodies[index] = body
+  }
+}
+
+/** Returns the range that must be read for a row's body. */
+export function placeToRead (table: Rows, row: number, index = 0): Place {
+  const { segment, position, bytes } = table.place(row)
+  const column = table.optional.has(row) ? table.optional.number(row, 'pack') : 0
+  if (column === 0) return { segment, position, bytes, index, packed: undefined }
+  const packed = { ...shareOf(column), bodyBytes: table.bodyBytes(row) }
+  return { segment, position: position - packed.index * bytes, bytes: packed.count * bytes, index, packed }
+}
+
 function piecesOf (rows: readonly number[], { rows: table }: PendingStore): { files: FilePieces[], gapsBytes: number } {
-  const places = rows.map((row, index) => ({ ...table.place(row), index }))
+  const places = rows.map((row, index) => placeToRead(table, row, index))
   places.sort((a, b) => a.segment - b.segment || a.position - b.position)
   const files: FilePieces[] = []
   let gapsBytes = 0
-  for (const { segment, position, bytes, index } of places) {
+  let packsBytes = 0
+  for (const { segment, position, bytes, index, packed } of places) {
     let file = files.at(-1)
     if (file?.segment !== segment) files.push(file = { segment, pieces: [], parts: [], bytes: 0 })
     const last = file.pieces.at(-1)
     const gap = last === undefined ? Infinity : position - last.position - last.bytes
+    // A negative gap means the same pack as before, which ends the last piece.
+    if (packed !== undefined && gap < 0) {
+      file.parts.push({ index, start: file.bytes - bytes, end: file.bytes, packed })
+      continue
+    }
     if (gap <= Math.min(gapBytesMax, gapsBytesMax - gapsBytes) && last!.bytes + gap + bytes <= pieceBytesMax) {
       gapsBytes += gap
       last!.bytes += gap + bytes
@@ -104,7 +139,8 @@ function piecesOf (rows: readonly number[], { rows: table }: PendingStore): { fi
       file.pieces.push({ position, bytes })
       file.bytes += bytes
     }
-    file.parts.push({ index, start: file.bytes - bytes, end: file.bytes })
+    if (packed !== undefined) packsBytes += bytes
+    file.parts.push({ index, start: file.bytes - bytes, end: file.bytes, packed })
   }
-  return { files, gapsBytes }
+  return { files, gapsBytes: gapsBytes + packsBytes }
 }

@@ -209,8 +209,9 @@ export const topicSettings: readonly TopicSetting[] = [
     fallback: 'producer',
     brokerWide: 'compression.type',
     doc: 'Codec of stored batches; `producer` keeps the codec of the producer. ' +
-      'Batches below `compression_threshold` or above 2 MiB, delayed messages and, under high load, some other ' +
-      'batches are not recompressed. `compression_enabled` and `compression_type` set it for new topics.'
+      'Batches below `compression_threshold` or above 2 MiB, those of topics with `ringmq.delay` and, under high ' +
+      'load, some others are not recompressed. Delayed messages are compressed while they wait. ' +
+      '`compression_enabled` and `compression_type` set it for new topics.'
   },
   {
     name: 'message.timestamp.type',

@@ -15,7 +15,7 @@ import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
 import { GuardedDate } from '../../../src/actors/timing-wheel/guarded-date.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
 import { brokerConfig } from '../../../src/base/config/config.ts'
-import { compactionConfig } from '../../../src/broker/partition-config.ts'
+import { compactionConfig, partitionConfig } from '../../../src/broker/partition-config.ts'
 import type { RoundOutcome } from '../../../src/log/round.ts'
 import { SegmentReader } from '../../../src/log/segment-reader.ts'
 import type { Traffic } from '../../../src/actors/partition/traffic.ts'
@@ -108,6 +108,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           halfChecksMax: 2,
           delaysByHeaders: options.delays === true,
           dedup: options.dedup,
+          waitingCodec: partitionConfig(brokerConfig(), more).waitingCodec,
           delayMsMax: Infinity,
           pendingRowsMax: 100_000,
           retentionBytes: Number(more['retention.bytes'] ?? config.retentionBytes)

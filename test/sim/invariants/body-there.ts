@@ -3,7 +3,9 @@
  * was restarted passes once more through times at which messages were pending that have ended since, and whose files
  * are gone: it is looked at from its log's end on.
  */
+import { placeToRead } from '../../../src/actors/pending/row-bodies.ts'
 import { isBody } from '../../../src/pending/body.ts'
+import { unpack } from '../../../src/pending/packs.ts'
 import type { PendingStore } from '../../../src/pending/store.ts'
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
@@ -39,10 +41,12 @@ export class BodyThere implements Invariant {
     const files = new Map<number, Uint8Array>()
     for (let row = 0; row < rows.end; row++) {
       if (rows.state(row) === 0 || rows.id(row) < from) continue
-      const { segment, position, bytes } = rows.place(row)
+      const { segment, position, bytes, packed } = placeToRead(rows, row)
       const file = files.get(segment) ?? read(segment)
       files.set(segment, file)
-      if (!isBody(file.subarray(position, position + bytes))) {
+      const stored = file.subarray(position, position + bytes)
+      const body = packed === undefined ? stored : unpack(stored, packed.codec, packed.bodyBytes)[packed.index]
+      if (body === undefined || !isBody(body)) {
         return this.#violate(
           'BodyThere',
           `${group.name}: broker ${broker} cannot read the body of message ${

@@ -115,7 +115,7 @@ function emptyResult ({ index }: TopicRequest['partitions'][number]): Result {
 
 /**
  * Returns the codec into which this handler recompresses the topic's batches, or undefined to pass them on unchanged.
- * Topics with delayed messages are not recompressed, because their messages are read again when they are due. For
+ * Topics with delayed messages are not recompressed, because the partition would have to decompress each batch. For
  * `uncompressed`, the partition decompresses batches itself, because they would outgrow the size that admission control
  * has reserved for them.
  */

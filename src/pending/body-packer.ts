@@ -1,0 +1,80 @@
+/** Rewrites a batch of `put` or `relocated` entries so that the bodies of its waiting messages are in packs. */
+import { type Codec, compress } from '../record/compression.ts'
+import { ControlType } from '../record/control-types.ts'
+import { type HiddenFrame, hiddenValueAt } from '../record/hidden-batch.ts'
+import { type Columns, EntryCursor, EntryWriter } from './entries.ts'
+import { lengthBytes, packBodiesMax, packColumn, packContentBytesMax } from './packs.ts'
+import { RowState } from './rows.ts'
+
+/** Less content than this is not worth a codec's start and framing. */
+const contentBytesMin = 256
+/** The size of the `pack` column in an entry. */
+const columnBytes = 13
+/** A pack must save at least this part of its bodies' size, as reading it costs more. */
+const savingMin = 1 / 8
+
+interface Entry extends Columns {
+  readonly id: number
+  readonly body: Uint8Array
+}
+
+/** The bodies of half messages and schedules are read repeatedly, and stay as they are. */
+const isPackable = (state: number): boolean =>
+  state === RowState.waiting || state === RowState.held || state === RowState.signal
+
+/** @param frame  the frame that `batch` was made with */
+export function packBodies (batch: Uint8Array, codec: Codec, frame: HiddenFrame): Uint8Array {
+  const writer = new EntryWriter()
+  const cursor = new EntryCursor()
+  cursor.open(frame.type, batch, hiddenValueAt(batch, 0), 0)
+  let run: Entry[] = []
+  let contentBytes = 0
+  const endRun = (): void => {
+    write(writer, frame.type, run, codec, contentBytes < contentBytesMin ? undefined : packOf(run, contentBytes, codec))
+    run = []
+    contentBytes = 0
+  }
+  while (cursor.next()) {
+    const { id, due, state, priority, attempts, token, idempotencyKey, optional, bodyAt, bodyBytes } = cursor
+    const body = batch.subarray(bodyAt, bodyAt + bodyBytes)
+    const entry = { id, due, state, priority, attempts, token, idempotencyKey, optional, body }
+    const isFull = run.length === packBodiesMax || contentBytes + lengthBytes + bodyBytes > packContentBytesMax
+    if (isFull || !isPackable(state)) endRun()
+    run.push(entry)
+    if (isPackable(state)) contentBytes += lengthBytes + bodyBytes
+    else endRun()
+  }
+  endRun()
+  return writer.frame(cursor.flags, frame)
+}
+
+/** Returns undefined if the bodies do not compress well. */
+function packOf (run: readonly Entry[], contentBytes: number, codec: Codec): Uint8Array | undefined {
+  const content = Buffer.allocUnsafe(contentBytes)
+  let at = 0
+  for (const { body } of run) {
+    content.set(body, content.writeUInt32BE(body.length, at))
+    at += lengthBytes + body.length
+  }
+  const compressed = compress(codec, content)
+  const shareBytes = Math.ceil((lengthBytes + compressed.length) / run.length)
+  const bodiesBytes = contentBytes - lengthBytes * run.length
+  if ((shareBytes + columnBytes) * run.length > bodiesBytes * (1 - savingMin)) return undefined
+  const pack = Buffer.alloc(shareBytes * run.length)
+  pack.set(compressed, pack.writeUInt32BE(compressed.length))
+  return pack
+}
+
+function write (writer: EntryWriter, type: number, run: readonly Entry[], codec: Codec, pack?: Uint8Array): void {
+  if (pack !== undefined) writer.body(pack)
+  for (const [index, entry] of run.entries()) {
+    const { id, body } = entry
+    if (pack === undefined) writer.body(body)
+    // A relocated row may come from another pack, so its column is always replaced.
+    const column = pack === undefined ? 0 : packColumn({ codec, count: run.length, index }, body.length)
+    const columns = { ...entry, optional: { ...entry.optional, pack: column } }
+    const bytes = pack === undefined ? body.length : pack.length / run.length
+    if (type === ControlType.put) writer.put(id, columns, bytes)
+    else writer.relocated(id, columns, bytes)
+  }
+}
