@@ -1,5 +1,6 @@
 /**
  * Hands out jobs to claims. Across all tubes of a claim, the lowest priority value goes first, then the lowest id.
+ * Jobs that a limit holds back count as not ready.
  *
  * ```
  *  claim -> picked: busy -> body loaded -> reservation appended -> committed in this term -> response
@@ -66,6 +67,12 @@ export interface JobAgain extends Message {
   readonly id: number
 }
 
+/** The rate of a tube allows its next job. */
+export interface RateDue extends Message {
+  readonly kind: 'rate-due'
+  readonly tube: string
+}
+
 export interface ClaimsOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
   /** Returns the monotonic deadline of a reservation that begins now. */
@@ -75,11 +82,13 @@ export interface ClaimsOptions extends JobParts {
 export class Claims {
   readonly #options: ClaimsOptions
   readonly #byToken = new NumberMap<Claim>()
-  /** The tubes that have gained a ready job or were unpaused since the last {@link advance}. */
+  /** The tubes that may have gained a job to hand out since the last {@link advance}. */
   #fresh = new Set<Tube<Claim>>()
   /** The requests that have no response yet. */
   readonly #open = new OpenRequests<ClaimJobs | ClaimJob>()
   #picked: Array<{ readonly claim: Claim, readonly row: number }> = []
+  /** A {@link RateDue} timer for each tube whose rate makes claims wait. */
+  readonly #rateTimers = new Map<string, TimerId>()
 
   constructor (options: ClaimsOptions) {
     this.#options = options
@@ -135,7 +144,7 @@ export class Claims {
   }
 
   /**
-   * Reserves one specific job, regardless of its place in the order.
+   * Reserves one specific job, regardless of its place in the order, unless it is blocked or a limit holds it back.
    * @param row  the row of an unreserved job, or -1 if there is no such job
    */
   takeOne (request: ClaimJob, row: number, out: Outbox): void {
@@ -154,7 +163,7 @@ export class Claims {
       timer: undefined
     }
     this.#byToken.set(request.token, claim)
-    if (row === -1) this.#settle(claim, out)
+    if (row === -1 || !this.#options.tubes().canTake(row)) this.#settle(claim, out)
     else this.#give(claim, row, out)
   }
 
@@ -191,6 +200,24 @@ export class Claims {
     out.turnEnd()
   }
 
+  /** Called when a job of a tube with limits has stopped running. The caller of the store checks {@link isDue}. */
+  slotFreed (tube: Tube<Claim>): void {
+    if (tube.waiting.size > 0) this.#fresh.add(tube)
+  }
+
+  /** Called when the tube's limits were set or lifted. Its next token may now come at another time. */
+  limitsChanged (tube: Tube<Claim>, out: Outbox): void {
+    const timer = this.#rateTimers.get(tube.name)
+    if (timer !== undefined) out.cancel(timer)
+    this.rateDue(tube.name, out)
+  }
+
+  rateDue (name: string, out: Outbox): void {
+    this.#rateTimers.delete(name)
+    const tube = this.#options.tubes().find(name)
+    if (tube !== undefined) this.markReady(tube, out)
+  }
+
   /** Hands out the newly ready jobs, and starts reading the bodies of the picked jobs. Called at the end of a turn. */
   advance (out: Outbox): void {
     const { store, bodies } = this.#options
@@ -213,6 +240,8 @@ export class Claims {
     this.#fresh.clear()
     this.#picked = []
     for (const { timer } of claims) if (timer !== undefined) out.cancel(timer)
+    for (const timer of this.#rateTimers.values()) out.cancel(timer)
+    this.#rateTimers.clear()
     for (const request of this.#open.takeAll()) respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
   }
 
@@ -300,9 +329,18 @@ export class Claims {
       if (row === -1 || (claim.open > 0 && claim.bytes + rows.bodyBytes(row) > claimBytesMax)) break
       this.#give(claim, row, out)
     }
-    if (claim.open === before) return false
-    this.#leave(claim)
-    return true
+    if (claim.open > before) this.#leave(claim)
+    else if (!claim.isEnded) this.#awaitRates(claim, out)
+    return claim.open > before
+  }
+
+  /** Wakes the claims of tubes that only their rate holds back, when the next token is there. */
+  #awaitRates ({ tubes }: Claim, out: Outbox): void {
+    for (const tube of tubes) {
+      const { name, limiter } = tube
+      if (limiter === undefined || this.#rateTimers.has(name) || tube.heldBy !== 'rate') continue
+      this.#rateTimers.set(name, out.timer<RateDue>(limiter.waitMs, { kind: 'rate-due', tube: name }))
+    }
   }
 
   /**
@@ -325,7 +363,7 @@ export class Claims {
   #give (claim: Claim, row: number, out: Outbox): void {
     const { busy, tubes, store, bodies } = this.#options
     const { rows } = store()
-    tubes().pick(row)
+    tubes().take(row)
     busy.add(row)
     claim.open++
     claim.bytes += rows.bodyBytes(row)

@@ -6,6 +6,10 @@ export interface JobLimits {
   readonly claimsMax: number
   /** The maximum number of reservations. Each takes about 250 bytes. */
   readonly reservationsMax: number
+  /** The maximum number of tubes with limits. */
+  readonly limitedTubesMax: number
+  /** The maximum number of keys with unfinished jobs, counted once for each tube. Each takes about 500 bytes. */
+  readonly keysMax: number
   /** Statistics are kept for at least this many jobs. */
   readonly historiesMax: number
   /** The maximum total size of idempotency keys. Each snapshot of the jobs holds them all, and is built in memory. */
@@ -20,6 +24,8 @@ export function jobLimitsOf (heapBytes = 2 ** 31): JobLimits {
     tubesMax: Math.floor(heapBytes / 4096),
     claimsMax: 100_000,
     reservationsMax: Math.floor(heapBytes / 2048),
+    limitedTubesMax: 10_000,
+    keysMax: 100_000,
     historiesMax: Math.floor(heapBytes / 16_384),
     idempotencyKeysBytesMax: 512 << 20,
     putsBytesMax: 128 << 20

@@ -20,7 +20,7 @@ import type { Outbox, TimerId } from '../../runtime/actor.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
 import type { PendingReads } from '../pending/reads.ts'
-import { Claims, type Claim, type ClaimOver, type JobAgain } from './claims.ts'
+import { Claims, type Claim, type ClaimOver, type JobAgain, type RateDue } from './claims.ts'
 import { JobAccess, type TubeRights } from './job-access.ts'
 import { JobBodies, type JobBodiesRead } from './job-bodies.ts'
 import { JobChanges } from './job-changes.ts'
@@ -31,6 +31,7 @@ import { type JobLimits, jobLimitsOf } from './job-limits.ts'
 import { JobResponses } from './job-responses.ts'
 import { JobViews } from './job-views.ts'
 import { Kicks } from './kicks.ts'
+import { LimitRows } from './limit-rows.ts'
 import { type FromClient, isRepeatable, type JobMessage, type JobsPut, reject } from './messages.ts'
 import { NewJobs, type NewJobsOptions, type Put } from './new-jobs.ts'
 import { Pauses } from './pauses.ts'
@@ -54,7 +55,7 @@ export interface JobsTime extends Message {
 export interface JobsBegin extends Message {
   readonly kind: 'jobs-begin'
 }
-export type JobEvent = JobsTime | JobsBegin | JobBodiesRead | ClaimOver | JobAgain
+export type JobEvent = JobsTime | JobsBegin | JobBodiesRead | ClaimOver | JobAgain | RateDue
 
 export interface JobSettings {
   /** Returns the cluster's feature level as this broker knows it. The default is the highest level. */
@@ -86,6 +87,7 @@ export class JobQueue {
   readonly #commands: JobCommands
   readonly #kicks: Kicks
   readonly #pauses: Pauses
+  readonly #limitRows: LimitRows
   #store!: PendingStore
   #tubes!: Tubes<Claim>
   #now = 0
@@ -139,7 +141,8 @@ export class JobQueue {
       done: (request, isDone, out) => responses.done(request, isDone, out),
       fail: (request, out) => responses.fail(request, out)
     })
-    const placement = this.placement = new Placement({ ...parts, claims, views, pauses })
+    const limitRows = this.#limitRows = new LimitRows({ ...parts, claims, newJobs: this.#newJobs })
+    const placement = this.placement = new Placement({ ...parts, claims, views, pauses, limitRows })
     this.#commands = new JobCommands({ ...parts, claims, changes, processDue: out => this.#processDue(out) })
     this.#kicks = new Kicks({ ...parts, changes, placement })
   }
@@ -192,6 +195,7 @@ export class JobQueue {
     this.#claims.stop(out)
     this.#responses.stop(out)
     this.#pauses.stop()
+    this.#limitRows.stop()
     this.#newJobs.stop()
     this.#entries.clear()
     this.#bodies.stop()
@@ -237,6 +241,8 @@ export class JobQueue {
         return this.#kicks.handle(message, out)
       case 'pause-tube':
         return this.#pauses.handle(message, out)
+      case 'set-limits':
+        return this.#limitRows.handle(message, out)
       case 'find-job':
       case 'list-tubes':
         return this.#views.handle(message, out)
@@ -246,6 +252,7 @@ export class JobQueue {
   }
 
   #respondToPut ({ request, ids, known }: Put, out: Outbox): void {
+    if (request.kind === 'set-limits') return this.#limitRows.stored(request, out)
     if (request.kind !== 'put-jobs') return this.#pauses.stored(request, out)
     const reply: JobsPut = { kind: 'jobs-put', correlation: request.correlation, errorCode: ErrorCode.NONE, ids, known }
     this.#responses.send(request, reply, out)
@@ -284,6 +291,9 @@ export class JobQueue {
         break
       case 'claim-over':
         this.#claims.end(message.token, out)
+        break
+      case 'rate-due':
+        this.#claims.rateDue(message.tube, out)
         break
       case 'job-again':
         if (this.#isReady && this.#store.rows.find(message.id) === message.row && !this.#busy.has(message.row)) {

@@ -45,9 +45,9 @@ export class JobResponses {
     this.reject(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
   }
 
-  reject (request: JobRequest, errorCode: number, out: Outbox): void {
+  reject (request: JobRequest, errorCode: number, out: Outbox, errorMessage?: string): void {
     this.open.delete(request)
-    reject(request, errorCode, out)
+    reject(request, errorCode, out, errorMessage)
   }
 
   /** Rejects all open requests after the loss of leadership. */

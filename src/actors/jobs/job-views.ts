@@ -11,6 +11,7 @@ import { allTubesMax } from './job-limits.ts'
 import type { JobParts } from './job-parts.ts'
 import { findJob } from './job-rows.ts'
 import type { FindJob, JobFound, JobState, ListTubes, SeenJob, TubeCounts, TubesListed, UseTubes } from './messages.ts'
+import { limitsView } from './limits-view.ts'
 import type { Tube, Tubes } from './tubes.ts'
 
 /** An actor that serves job clients (an edge) is considered gone if it sends no {@link UseTubes} for this long. */
@@ -117,7 +118,7 @@ export class JobViews {
         kind: 'tubes-listed',
         correlation,
         errorCode: ErrorCode.NONE,
-        tubes: shown.map(tube => this.#countsOf(tube, ages, dateMs)),
+        tubes: shown.map(tube => this.#countsOf(tube, ages, name !== '', dateMs)),
         omitted: found.length - shown.length
       } as TubesListed
     )
@@ -206,7 +207,7 @@ export class JobViews {
     return { ...job, reserves: job.attempts + earlierAttempts, state, remainingMs: Math.max(0, leftMs), ...history }
   }
 
-  #countsOf (tube: Tube<Claim>, ages: number, dateMs: number): TubeCounts {
+  #countsOf (tube: Tube<Claim>, ages: number, isAlone: boolean, dateMs: number): TubeCounts {
     const { tubes, store } = this.#options
     const { name, counts, waiting, using, watching, totals, pause } = tube
     const pauseLeftMs = pause === -1 ? 0 : Math.max(0, store().rows.due(pause) - dateMs)
@@ -214,6 +215,7 @@ export class JobViews {
       name,
       ...counts,
       oldestReadyMs: tubes().oldestReadyMs(tube, ages, dateMs),
+      ...limitsView(tube, isAlone),
       waiting: waiting.size,
       using,
       watching,

@@ -420,6 +420,8 @@ export interface TubeCounts {
   readonly deleted: number
   readonly timeouts: number
   readonly pauses: number
+  /** The jobs that this leader has buried at the tube's limit of attempts. Older leaders omit it. */
+  readonly exhausted?: number | undefined
   /** The length of the current pause, or 0 if the tube is not paused. */
   readonly pauseMs: number
   readonly pauseLeftMs: number

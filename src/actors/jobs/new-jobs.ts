@@ -7,11 +7,12 @@
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Offset } from '../../base/domain/ids.ts'
+import type { Columns } from '../../pending/entries.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { putBytesMax } from './job-entries.ts'
 import type { JobParts } from './job-parts.ts'
-import type { NewJob, PauseTube, PutJobs } from './messages.ts'
+import type { NewJob, PauseTube, PutJobs, SetLimits } from './messages.ts'
 
 /** The due time that is stored for a job without a delay. It is 0, so that setting the clock back cannot delay it. */
 export const atOnce = 0
@@ -23,9 +24,11 @@ const noBody = new Uint8Array(0)
 /** Combines a tube and an idempotency key, which is unique only within its tube. */
 const scopedKey = (tube: string, idempotencyKey: string): string => `${tube.length} ${tube}${idempotencyKey}`
 
+type Setting = Pick<Columns, 'state' | 'due' | 'optional'>
+
 /** The result of a put. */
 export interface Put {
-  readonly request: PutJobs | PauseTube
+  readonly request: PutJobs | PauseTube | SetLimits
   readonly ids: readonly number[]
   /** The indexes of the jobs that already existed. */
   readonly known: readonly number[]
@@ -174,24 +177,10 @@ export class NewJobs {
     this.#bytes += times * bytes
   }
 
-  /** Adds the entry that pauses a tube to this turn's batch. A pause is stored like a job without a body. */
-  putPause (id: number, request: PauseTube, dateMs: number): void {
-    const { tube, pauseMs } = request
-    this.#options.entries.put(
-      id,
-      {
-        due: dateMs + pauseMs,
-        state: RowState.pause,
-        priority: 0,
-        attempts: 0,
-        token: 0,
-        idempotencyKey: '',
-        ttrMs: 0,
-        tube
-      },
-      noBody,
-      dateMs
-    )
+  /** Adds a tube's pause or limits to this turn's batch. They are stored like a job without a body. */
+  putSetting (id: number, request: PauseTube | SetLimits, setting: Setting, dateMs: number): void {
+    const columns = { priority: 0, attempts: 0, token: 0, idempotencyKey: '', ttrMs: 0, tube: request.tube, ...setting }
+    this.#options.entries.put(id, columns, noBody, dateMs)
     const counts = { newJobs: 0, newTubes: 0, bytes: 0 }
     this.#ofTurn.push({ request, ids: nothing, known: nothing, ...counts, keys: nothing, end: 0 })
   }

@@ -1,6 +1,7 @@
 /**
  * Pauses tubes. Each pause is a row, so it is replicated like a job. A request gets its response after its own commit.
  */
+import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Claim } from './claims.ts'
 import type { JobParts } from './job-parts.ts'
@@ -45,7 +46,7 @@ export class Pauses {
     // The tube is not paused, so nothing is written. Confirm leadership, as a newer leader may have paused it.
     if (row === -1 && pauseMs <= 0) return confirm(out, committed)
     if (row === -1) {
-      newJobs.putPause(this.#nextId++, request, dateMs())
+      newJobs.putSetting(this.#nextId++, request, { state: RowState.pause, due: dateMs() + pauseMs }, dateMs())
       this.#waiting.set(name, [])
     } else if (pauseMs > 0) entries.change(row, { due: dateMs() + pauseMs }, committed)
     else entries.end(row, 0, committed)

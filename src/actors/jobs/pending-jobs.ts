@@ -44,6 +44,7 @@ export class PendingJobs extends Pending {
       case 'jobs-begin':
       case 'job-bodies-read':
       case 'claim-over':
+      case 'rate-due':
       case 'job-again':
         if (this.#isServing) this.#queue.received(event, out)
         break

@@ -7,6 +7,7 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { Claim, Claims } from './claims.ts'
 import type { JobParts } from './job-parts.ts'
 import type { JobViews } from './job-views.ts'
+import type { LimitRows } from './limit-rows.ts'
 import type { Pauses } from './pauses.ts'
 import type { Tube, Tubes } from './tubes.ts'
 
@@ -18,6 +19,7 @@ export interface PlacementOptions extends JobParts {
   readonly claims: Claims
   readonly views: JobViews
   readonly pauses: Pauses
+  readonly limitRows: LimitRows
 }
 
 export class Placement {
@@ -79,6 +81,9 @@ export class Placement {
         return tubes().put(row, dateMs())
       case RowState.buried:
         return tubes().put(row, dateMs())
+      case RowState.limits:
+        this.#options.limitRows.place(row, !this.#isComplete, out)
+        return undefined
       case RowState.pause:
         tubes().put(row, dateMs())
         pauses.seen(rows.id(row))
@@ -104,7 +109,7 @@ export class Placement {
     histories.delete(id)
     reservations.end(row)
     const tube = tubes.end(row)
-    if (tube === undefined) return
+    if (tube === undefined) return this.#options.limitRows.ended(id, out)
     if (tube.pause === row) {
       tube.pause = -1
       tube.pauseMs = 0
@@ -117,6 +122,7 @@ export class Placement {
   /** Whether the store may give a row another number. It may if only a heap refers to the row by its number. */
   canMove (row: number): boolean {
     if (!this.#isComplete) return this.#placedEnd === 0
+    if (this.#options.rows().state(row) === RowState.limits) return true
     return this.#options.tubes().isInOrder(row) && !this.#options.views.isReading
   }
 

@@ -183,6 +183,7 @@ const tubeCounts = objectOf<TubeCounts>({
   deleted: isCount,
   timeouts: isCount,
   pauses: isCount,
+  exhausted: mayCount,
   pauseMs: isAmount,
   pauseLeftMs: isAmount
 })

@@ -2,19 +2,23 @@
  * The leader's tubes, and the order in which jobs leave each state.
  *
  * ```
- *   ready     by priority, then id      claimed by workers
+ *   ready     by priority, then id      claimed by workers; see keys.ts for jobs with keys
  *   delayed   by due time               ready when due
  *   buried    by time of burial         kicked by a client
  *   blocked   by due time, then id      placed again when its children have finished
  * ```
  * {@link Tubes.put} places a job according to its row. A job with an entry in flight is in no heap, so it cannot be
- * picked.
+ * picked. A job is *running* from when a claim takes it until the end of its reservation is committed. Limits count
+ * running jobs, because two claims in one turn would otherwise both see a free slot.
  */
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import { copied, IndexHeap, type IndexOrder, Places } from '../../base/collections/index-heap.ts'
 import { Numbered } from '../../base/collections/numbered.ts'
 import type { JobTable } from '../../pending/job-table.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
+import { Keys, type KeysOptions, RowKeys } from './keys.ts'
+import type { Limiter } from './limiter.ts'
+import type { TubeCounts } from './messages.ts'
 
 /** Jobs with a smaller priority count as urgent, as in beanstalkd. */
 const urgentBelow = 1024
@@ -26,8 +30,10 @@ const sizeMin = 64
 const JobStatus = { pause: 1, ready: 2, urgent: 3, delayed: 4, buried: 5, blocked: 6, reserved: 7 } as const
 /** A flag that is added to a job's status while the job is out of its heap, because a change to it is in flight. */
 const picked = 8
+/** A further flag, if that change is the job's reservation. */
+const taken = 16
 
-/** Whether a status is `ready` or `urgent`, with or without the {@link picked} flag. */
+/** Whether a status is `ready` or `urgent`, with or without flags. */
 const isReady = (status: number): boolean => status % picked === JobStatus.ready || status % picked === JobStatus.urgent
 
 /** `ready` includes the `urgent` jobs. */
@@ -48,12 +54,17 @@ export class Tube<Waiter> implements HeapItem {
   /** When the next delayed job is due or the pause is over, in milliseconds since 1970. */
   rank = Infinity
   place = 0
-  readonly ready: IndexHeap
+  ready: IndexHeap | Keys
   readonly delayed: IndexHeap
   readonly buried: IndexHeap
   readonly blocked: IndexHeap
   /** The tube's job counts by {@link JobStatus}, including picked jobs. */
   readonly #counts = noCounts()
+  /** Set from the tube's first job with a key on, and then the same as {@link ready}. */
+  keys: Keys | undefined = undefined
+  /** Undefined if the tube has no limits. */
+  limiter: Limiter | undefined = undefined
+  running = 0
   /** The row that was picked last from each heap. */
   readonly picks = { ready: -1, delayed: -1, buried: -1 }
   /** The row of the tube's pause, or -1 if the tube is not paused. */
@@ -66,7 +77,7 @@ export class Tube<Waiter> implements HeapItem {
   /** The claims that wait for a job of this tube, in order of arrival. */
   readonly waiting = new Set<Waiter>()
   /** The totals since this replica became the leader. */
-  readonly totals = { put: 0, deleted: 0, timeouts: 0, pauses: 0 }
+  readonly totals = { put: 0, deleted: 0, timeouts: 0, pauses: 0, exhausted: 0 }
 
   constructor (id: number, name: string, heap: (order: 'priority' | 'due') => IndexHeap) {
     this.id = id
@@ -87,6 +98,47 @@ export class Tube<Waiter> implements HeapItem {
 
   get counts (): JobCounts {
     return countsOf(this.#counts)
+  }
+
+  /** Why none of the tube's ready jobs is handed out. Undefined if one can be, or if there is none. */
+  get heldBy (): TubeCounts['heldBy'] {
+    if (this.ready.count === 0) return undefined
+    return this.pause === -1 ? this.limitOn(this.ready.first) : 'pause'
+  }
+
+  /**
+   * Returns the limit that keeps a job from starting now, if any.
+   * @param row  -1 if all keys with ready jobs are at their limit
+   */
+  limitOn (row: number): TubeCounts['heldBy'] {
+    const { limiter, keys, running } = this
+    if (limiter === undefined) return undefined
+    const { concurrency, keyConcurrency } = limiter.limits
+    if (concurrency > 0 && running >= concurrency) return 'concurrency'
+    if (row === -1 || (keyConcurrency > 0 && (keys?.runningLike(row) ?? running) >= keyConcurrency)) {
+      return 'keyConcurrency'
+    }
+    return limiter.waitMs > 0 ? 'rate' : undefined
+  }
+
+  /** Applies new or changed limits, or lifts them. */
+  limit (limiter: Limiter | undefined): void {
+    this.limiter = limiter
+    this.keys?.limit(limiter?.limits.keyConcurrency)
+  }
+
+  /** Returns the tube's keys. From the first call on, they order its ready jobs. */
+  withKeys (options: KeysOptions): Keys {
+    if (this.ready instanceof Keys) return this.ready
+    const keys = this.ready = this.keys = new Keys(options, this.ready, this.running)
+    this.limit(this.limiter)
+    return keys
+  }
+
+  countRunning (row: number, change: 1 | -1): void {
+    this.running += change
+    this.keys?.countRunning(row, change)
+    if (change === -1) this.limiter?.freed()
   }
 
   /**
@@ -113,6 +165,8 @@ export class Tubes<Waiter> {
   #tubeOf = new Uint32Array(0)
   /** When each row became ready, in seconds since 1970. */
   #readySince = new Uint32Array(0)
+  readonly #rowKeys = new RowKeys()
+  readonly #keysOptions: KeysOptions
   readonly #byName = new Map<string, Tube<Waiter>>()
   readonly #byNumber = new Numbered<Tube<Waiter>>()
   readonly #counts = noCounts()
@@ -130,6 +184,11 @@ export class Tubes<Waiter> {
       return first !== second ? first < second : rows.id(a) < rows.id(b)
     }
     this.#byDue = (a, b) => rows.due(a) !== rows.due(b) ? rows.due(a) < rows.due(b) : rows.id(a) < rows.id(b)
+    this.#keysOptions = {
+      rowKeys: this.#rowKeys,
+      priorityOf: row => jobs.priority(row),
+      newHeap: () => new IndexHeap(this.#byPriority, this.#places)
+    }
   }
 
   /** The job counts of all tubes together. */
@@ -138,6 +197,10 @@ export class Tubes<Waiter> {
   }
   get count (): number {
     return this.#byName.size
+  }
+  /** The number of keys with unfinished jobs. A key counts once for each tube that it has jobs in. */
+  get keyCount (): number {
+    return this.#rowKeys.count
   }
   get all (): MapIterator<Tube<Waiter>> {
     return this.#byName.values()
@@ -162,21 +225,45 @@ export class Tubes<Waiter> {
     return tube
   }
 
-  /** Removes a tube if it is empty and no connection or claim refers to it. */
+  /** Removes a tube if it has no jobs or limits, and no connection or claim refers to it. */
   drop (tube: Tube<Waiter>): void {
-    if (!tube.isEmpty || tube.using + tube.watching + tube.waiting.size > 0) return
+    if (!tube.isEmpty || tube.limiter !== undefined || tube.using + tube.watching + tube.waiting.size > 0) return
     if (this.#byNumber.get(tube.id) !== tube) return
     this.#byName.delete(tube.name)
     this.#byNumber.delete(tube.id)
   }
 
-  /** Returns the first ready job across these tubes, or -1 if there is none. Paused tubes are skipped. */
+  /** Returns the first ready job across these tubes that no pause or limit holds back, or -1. */
   best (tubes: ReadonlyArray<Tube<Waiter>>): number {
     let best = -1
-    for (const { pause, ready: { first } } of tubes) {
-      if (pause === -1 && first !== -1 && (best === -1 || this.#byPriority(first, best))) best = first
+    for (const tube of tubes) {
+      const { first } = tube.ready
+      if (first === -1 || tube.pause !== -1 || tube.limitOn(first) !== undefined) continue
+      if (best === -1 || this.#byPriority(first, best)) best = first
     }
     return best
+  }
+
+  /** Whether an unreserved job may be reserved by its id. A pause does not prevent that, as in beanstalkd. */
+  canTake (row: number): boolean {
+    return !this.isBlocked(row) && this.#tube(row).limitOn(row) === undefined
+  }
+
+  /** Picks a job for a claim. It counts against the tube's limits from now on. */
+  take (row: number): void {
+    const tube = this.pick(row)!
+    tube.limiter?.charge()
+    tube.keys?.served(row)
+    // A job whose body could not be read stays taken for a while, and may be claimed by its id meanwhile.
+    if (this.#statuses[row]! >= taken) return
+    this.#statuses[row]! += taken
+    tube.countRunning(row, 1)
+  }
+
+  /** Whether the job has had as many attempts as its tube allows. */
+  isExhausted (row: number): boolean {
+    const attemptsMax = this.#tube(row).limiter?.limits.attemptsMax ?? 0
+    return attemptsMax > 0 && this.#jobs.attempts(row) >= attemptsMax
   }
 
   /** Whether the job was never put into its tube. */
@@ -190,17 +277,18 @@ export class Tubes<Waiter> {
    */
   put (row: number, dateMs: number): Tube<Waiter> | undefined {
     const wasReady = isReady(this.#statuses[row]!)
-    const left = this.end(row)
     const status = this.#statusOf(row, dateMs)
     if (status === 0) {
+      const left = this.end(row)
       if (left !== undefined) this.drop(left)
       return undefined
     }
-    const tube = left ?? this.#enter(row)
+    const tube = this.#uncount(row) ?? this.#enter(row)
     this.#statuses[row] = status
     if (isReady(status) && !wasReady) this.#readySince[row] = dateMs / 1000
     this.#count(tube, status, 1)
     this.#heapOf(tube, status)?.add(row)
+    if (status === JobStatus.reserved) tube.countRunning(row, 1)
     if (status === JobStatus.pause) tube.pause = row
     if (status === JobStatus.pause || status === JobStatus.delayed) this.time(tube)
     return tube
@@ -210,7 +298,7 @@ export class Tubes<Waiter> {
   pick (row: number): Tube<Waiter> | undefined {
     const tube = this.#takeOut(row)
     if (tube === undefined) return undefined
-    const status = this.#statuses[row]! - picked
+    const status = this.#statuses[row]! % picked
     if (isReady(status)) tube.picks.ready = row
     else if (status === JobStatus.delayed) tube.picks.delayed = row
     else if (status === JobStatus.buried) tube.picks.buried = row
@@ -220,7 +308,7 @@ export class Tubes<Waiter> {
   #takeOut (row: number): Tube<Waiter> | undefined {
     const status = this.#statuses[row] ?? 0
     if (status === 0) return undefined
-    const tube = this.#byNumber.get(this.#tubeOf[row]!)!
+    const tube = this.#tube(row)
     if (status >= picked) return tube
     this.#statuses[row] = status + picked
     this.#heapOf(tube, status)?.remove(row)
@@ -230,9 +318,17 @@ export class Tubes<Waiter> {
 
   /** Removes a job from its tube. Its row number may be reused afterwards. */
   end (row: number): Tube<Waiter> | undefined {
+    const tube = this.#uncount(row)
+    tube?.keys?.leave(row)
+    return tube
+  }
+
+  #uncount (row: number): Tube<Waiter> | undefined {
     const tube = this.#takeOut(row)
     if (tube === undefined) return undefined
-    this.#count(tube, this.#statuses[row]! - picked, -1)
+    const status = this.#statuses[row]!
+    this.#count(tube, status % picked, -1)
+    if (status >= taken || status % picked === JobStatus.reserved) tube.countRunning(row, -1)
     this.#statuses[row] = 0
     return tube
   }
@@ -246,7 +342,8 @@ export class Tubes<Waiter> {
   /** Updates the row number of a job for which {@link isInOrder} is true, or of a row that is in no tube. */
   move (from: number, to: number): void {
     if (this.isNew(from)) return
-    this.#heapOf(this.#byNumber.get(this.#tubeOf[from]!)!, this.#statuses[from]!)!.replace(from, to)
+    this.#heapOf(this.#tube(from), this.#statuses[from]!)!.replace(from, to)
+    this.#rowKeys.move(from, to)
     for (const column of [this.#statuses, this.#tubeOf, this.#readySince]) column[to] = column[from]!
     this.#statuses[from] = 0
   }
@@ -301,6 +398,10 @@ export class Tubes<Waiter> {
     return tubes
   }
 
+  #tube (row: number): Tube<Waiter> {
+    return this.#byNumber.get(this.#tubeOf[row]!)!
+  }
+
   #count (tube: Tube<Waiter>, status: number, change: number): void {
     tube.count(status, change)
     this.#counts[status]! += change
@@ -317,7 +418,7 @@ export class Tubes<Waiter> {
     return this.#jobs.priority(row) < urgentBelow ? JobStatus.urgent : JobStatus.ready
   }
 
-  #heapOf ({ ready, delayed, buried, blocked }: Tube<Waiter>, status: number): IndexHeap | undefined {
+  #heapOf ({ ready, delayed, buried, blocked }: Tube<Waiter>, status: number): IndexHeap | Keys | undefined {
     switch (status) {
       case JobStatus.ready:
       case JobStatus.urgent:
@@ -337,6 +438,8 @@ export class Tubes<Waiter> {
     if (row >= this.#statuses.length) this.resize()
     const tube = this.get(this.#jobs.tube(row))
     this.#tubeOf[row] = tube.id
+    const { optional } = this.#rows
+    if (optional.keyNumber(row) !== 0) tube.withKeys(this.#keysOptions).enter(row, optional.text(row, 'key'))
     return tube
   }
 
@@ -348,5 +451,6 @@ export class Tubes<Waiter> {
     this.#tubeOf = copied(this.#tubeOf, new Uint32Array(size))
     this.#readySince = copied(this.#readySince, new Uint32Array(size))
     this.#places.resize(size)
+    this.#rowKeys.resize(size)
   }
 }

@@ -6,7 +6,8 @@ interface TubeMetric {
   readonly name: string
   readonly help: string
   readonly type?: 'counter'
-  readonly value: (tube: TubeCounts) => number
+  /** Returns undefined if the metric does not apply to the tube. */
+  readonly value: (tube: TubeCounts) => number | undefined
 }
 
 /** The counters restart from zero when another broker leads the queue. */
@@ -26,6 +27,22 @@ const tubeMetrics: readonly TubeMetric[] = [
     help: 'Whether the tube is paused',
     value: ({ pauseLeftMs }) => pauseLeftMs > 0 ? 1 : 0
   },
+  {
+    name: 'at_concurrency_limit',
+    help: 'Whether ready jobs wait because the tube has as many reservations as it may',
+    value: ({ limits, heldBy }) => limits && Number(heldBy === 'concurrency')
+  },
+  {
+    name: 'at_rate_limit',
+    help: 'Whether ready jobs wait because of the rate limit',
+    value: ({ limits, heldBy }) => limits && Number(heldBy === 'rate')
+  },
+  { name: 'keys', help: 'Keys with unfinished jobs', value: ({ keys }) => keys },
+  {
+    name: 'keys_at_limit',
+    help: 'Keys whose ready jobs wait because the key has as many reservations as it may',
+    value: ({ limits, heldBy, keysAtLimit }) => limits && (keysAtLimit ?? Number(heldBy === 'keyConcurrency'))
+  },
   { name: 'put_total', help: 'Jobs put', type: 'counter', value: ({ put }) => put },
   { name: 'deleted_total', help: 'Jobs deleted', type: 'counter', value: ({ deleted }) => deleted },
   {
@@ -33,6 +50,12 @@ const tubeMetrics: readonly TubeMetric[] = [
     help: 'Reservations that ended because the worker took too long',
     type: 'counter',
     value: ({ timeouts }) => timeouts
+  },
+  {
+    name: 'exhausted_total',
+    help: 'Jobs that were buried at the limit of attempts',
+    type: 'counter',
+    value: ({ limits, exhausted }) => limits && exhausted
   }
 ]
 
@@ -47,7 +70,10 @@ export function tubeLines ({ tubes, omitted }: ShownTubes): string {
   let text = ''
   for (const { name, help, type, value } of tubeMetrics) {
     text += metricHead(`ringmq_tube_${name}`, `${help}, by tube`, type)
-    for (const [index, tube] of tubes.entries()) text += `ringmq_tube_${name}${labels[index]!} ${value(tube)}\n`
+    for (const [index, tube] of tubes.entries()) {
+      const number = value(tube)
+      if (number !== undefined) text += `ringmq_tube_${name}${labels[index]!} ${number}\n`
+    }
   }
   return `${text}${
     metricHead('ringmq_tubes_omitted', 'Tubes that are left out because of metrics.tubes')
