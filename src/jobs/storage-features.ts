@@ -3,6 +3,7 @@
  * argument, so a storage checks only the limits that depend on what it holds (bounds.ts). A rejected call stores
  * nothing.
  */
+import type { Timing } from '../base/timing/timing.ts'
 import type { NewJob } from './new-job.ts'
 
 /**
@@ -143,31 +144,20 @@ export interface LimitStorage {
   limits(topic: string): Promise<StoredLimits>
 }
 
-/** When a schedule ticks, and which ticks run. It has either `cron` or `everyMs`. */
-export interface ScheduleTiming {
-  readonly cron?: string | undefined
-  readonly timeZone?: string | undefined
-  readonly everyMs?: number | undefined
-  readonly offsetMs?: number | undefined
-  readonly windowMs: number
-  readonly missed: 'once' | 'skip'
-  readonly overlap: 'skip' | 'allow'
-}
-
 /** A schedule, as the queue passes it to its storage. */
 export interface NewSchedule {
   /** The schedule's name, which is unique across all topics. */
   readonly name: string
   /** The job that each tick puts. */
   readonly job: Omit<NewJob, 'delayMs' | 'uniqueId'>
-  readonly timing: ScheduleTiming
+  readonly timing: Timing
 }
 
 /** A schedule, as a storage lists it. */
 export interface SeenSchedule {
   readonly name: string
   readonly topic: string
-  readonly timing: ScheduleTiming
+  readonly timing: Timing
   /** The time of the next tick, in milliseconds since 1970. */
   readonly nextTickMs: number
   /** How many ticks put no job, because they were missed or the last run had not ended. */

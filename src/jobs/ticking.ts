@@ -1,0 +1,52 @@
+/** Takes the steps of a schedule for a storage that can read and write its jobs synchronously. */
+import { aheadMsMax, type Position, Timetable } from '../base/timing/timetable.ts'
+import { runKey, schedulesMax, type Timing } from '../base/timing/timing.ts'
+import { RingMQError } from '../client/errors/error.ts'
+import { warnOnce } from '../client/warnings.ts'
+import type { SeenJob } from './storage.ts'
+
+/** The part of a schedule that each step changes. */
+export interface Progression {
+  readonly position: Position
+  /** The id of the job that the last tick has put; 0 if there is none. */
+  readonly lastRun: number
+  readonly droppedTicks: number
+}
+
+/** The jobs of a schedule's topic. */
+export interface Runs {
+  stateOf(id: number): SeenJob['state'] | undefined
+  /** Puts the schedule's job. @returns its id, or undefined if the unique id is taken */
+  put(uniqueId: string): number | undefined
+}
+
+/** Limits the steps of one sweep, because a cron expression takes a fraction of a millisecond for each. */
+export const sweepStepsMax = 32
+/** How long ticks wait while the storage is full. */
+export const fullRetryMs = 1000
+/** A storage with schedules sweeps at least this often, because the wall clock may be set while a timer runs. */
+export const clockCheckMs = 60_000
+
+/** Takes one step of a schedule that is due. The caller stores the result atomically with the job. */
+export function step (name: string, timing: Timing, before: Progression, nowMs: number, runs: Runs): Progression {
+  const timetable = new Timetable(timing)
+  if (timetable.lacksZone) {
+    warnOnce(`this process lacks the time zone ${timing.timeZone}, and ticks by its last UTC offset`, timing.timeZone)
+  }
+  if (before.position.sinceMs > nowMs + aheadMsMax) {
+    warnOnce('the clock was set back by hours, so schedules restart from now and may repeat ticks', 'schedules ahead')
+  }
+  const { tickMs, droppedTicks, next } = timetable.step(before.position, nowMs)
+  const overlaps = timing.overlap === 'skip' && isRunning(runs.stateOf(before.lastRun))
+  const run = tickMs === undefined || overlaps ? undefined : runs.put(runKey(name, tickMs))
+  return {
+    position: next,
+    lastRun: run ?? before.lastRun,
+    droppedTicks: before.droppedTicks + droppedTicks + Number(tickMs !== undefined && run === undefined)
+  }
+}
+
+const isRunning = (state: SeenJob['state'] | undefined): boolean => state !== undefined && state !== 'buried'
+
+export const tooManySchedules = (): RingMQError =>
+  new RingMQError('QUEUE_FULL', `the storage has its limit of ${schedulesMax} schedules: delete some first`)

@@ -1,0 +1,57 @@
+/** The conformance tests of the optional features. A storage passes those of its features, and rejects the others. */
+import type { Test } from 'tap'
+import { JobQueue } from '../../../src/jobs/job-queue.ts'
+import type { JobStorage } from '../../../src/jobs/storage.ts'
+import { flows } from './flows.ts'
+import type { Check, FeatureSubject, FullStorage } from './kit.ts'
+import { limits } from './limits.ts'
+import { results } from './results.ts'
+import { schedules } from './schedules.ts'
+
+const suites = { results, flows, limits, schedules }
+export type Feature = keyof typeof suites
+export const allFeatures = Object.keys(suites) as readonly Feature[]
+
+/** Each way in which a program can use a feature. */
+const uses: Readonly<Record<Feature, ReadonlyArray<(queue: JobQueue) => Promise<unknown>>>> = {
+  results: [],
+  flows: [],
+  limits: [],
+  schedules: []
+}
+
+export function featureConformance (
+  t: Test,
+  start: (t: Test) => Promise<FeatureSubject>,
+  features: readonly Feature[]
+): void {
+  const check: Check = (name, run) => {
+    t.test(name, async t => {
+      const subject = await start(t)
+      await run(t, await subject.connect() as FullStorage, subject)
+    })
+  }
+  for (const feature of features) suites[feature](check)
+
+  const missing = allFeatures.filter(feature => !features.includes(feature))
+  if (missing.length === 0) return
+  check(`the storage rejects ${missing.join(', ')}, and stores nothing`, async (t, storage) => {
+    await using queue = await new JobQueue({ storage: opened(storage) }).start()
+    for (const feature of missing) {
+      for (const use of uses[feature]) {
+        await t.rejects(use(queue), { code: 'NOT_SUPPORTED', message: new RegExp(feature) })
+      }
+    }
+    t.strictSame(await storage.counts(), new Map())
+    if (features.includes('schedules')) t.strictSame(await storage.listSchedules(), [])
+  })
+}
+
+/** Keeps a queue from opening a storage that is already open. */
+const opened = (storage: JobStorage): JobStorage =>
+  new Proxy(storage, {
+    get: (target, name) => {
+      const member: unknown = name === 'open' ? async () => {} : Reflect.get(target, name)
+      return typeof member === 'function' ? member.bind(target) : member
+    }
+  })
