@@ -3,7 +3,17 @@ import t from 'tap'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { fetch } from '../../src/protocol/apis/fetch.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, readAll, recordsIn } from './requests.ts'
+import {
+  append,
+  batchOf,
+  createTopic,
+  createTopicFor,
+  fetchFrom,
+  offsetAt,
+  partitionsOf,
+  readAll,
+  recordsIn
+} from './requests.ts'
 
 const valuesOf = (bytes: Uint8Array | null): string[] => recordsIn(bytes).map(record => record.value)
 
@@ -72,7 +82,7 @@ t.test('a long poll is answered when what it waits for is appended', async t => 
     const broker = await openBroker(t, options)
     const client = await openClient(t, broker)
     const writer = await openClient(t, broker)
-    await createTopic(writer, 'orders', 4)
+    await createTopicFor([writer, client], 'orders', 4)
     const batch = batchOf(['x'.repeat(100)])
     const from = [0, 1, 2, 3].map(partition => ({ topic: 'orders', partition }))
     for (let offset = 0; offset < 3; offset++) {

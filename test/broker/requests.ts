@@ -48,6 +48,14 @@ export async function createTopic (
   return topicId
 }
 
+/** The threads of a broker learn of a new topic one by one, and raw clients do not retry as real ones do. */
+export async function createTopicFor (clients: readonly RawClient[], topic: string, partitions = 1): Promise<void> {
+  await createTopic(clients[0]!, topic, partitions)
+  for (const client of clients) {
+    await until(async () => partitionsOf(await fetchFrom(client, [{ topic }])).get(`${topic}/0`)!.errorCode === 0)
+  }
+}
+
 /** @returns the error code */
 export async function deleteTopic (client: RawClient, name: string): Promise<number> {
   return (await client.call(deleteTopics, 6, { topics: [{ name }], timeoutMs: 30_000 })).topics[0]!.errorCode

@@ -10,6 +10,7 @@ import {
   append,
   batchOf,
   createTopic,
+  createTopicFor,
   deleteTopic,
   fetchFrom,
   partitionsOf,
@@ -30,14 +31,6 @@ export async function metricOf ({ port }: Served, name: string): Promise<number>
 }
 
 const range = (count: number): number[] => Array.from({ length: count }, (_, index) => index)
-
-/** The threads of a broker learn of a new topic one by one, and these clients do not retry as real ones do. */
-async function createFor (clients: readonly RawClient[], topic: string): Promise<void> {
-  await createTopic(clients[0]!, topic)
-  for (const client of clients) {
-    await until(async () => partitionsOf(await fetchFrom(client, [{ topic }])).get(`${topic}/0`)!.errorCode === 0)
-  }
-}
 
 export async function testSockets (t: Test, broker: Served): Promise<void> {
   const open = async (t: Test, count: number): Promise<RawClient[]> => {
@@ -80,7 +73,7 @@ export async function testSockets (t: Test, broker: Served): Promise<void> {
 
   await t.test('pipelined producers, beside clients that reset their connections', async t => {
     const [producers, rude] = [await open(t, 12), await open(t, 6)]
-    await createFor(producers, 'events')
+    await createTopicFor(producers, 'events')
     const acknowledged: string[] = []
     for (const round of range(rude.length)) {
       for (let i = 0; i < 20; i++) rude[round]!.send(apis.apiVersions, 0, {})
@@ -98,7 +91,7 @@ export async function testSockets (t: Test, broker: Served): Promise<void> {
 
   await t.test('one record ends the long polls of many consumers', async t => {
     const [producer, ...consumers] = await open(t, 7) as [RawClient, ...RawClient[]]
-    await createFor([producer, ...consumers], 'news')
+    await createTopicFor([producer, ...consumers], 'news')
     for (const offset of range(5)) {
       const polls = consumers.map(async client =>
         await fetchFrom(client, [{ topic: 'news', offset }], { maxWaitMs: 50_000, minBytes: 1 })
@@ -113,7 +106,7 @@ export async function testSockets (t: Test, broker: Served): Promise<void> {
     const [slow, ...others] = await open(t, 3) as [RawClient, RawClient, RawClient]
     const [client] = others
     const value = 'x'.repeat(7000)
-    await createFor([slow, ...others], 'notes')
+    await createTopicFor([slow, ...others], 'notes')
     await append(client, 'notes', 0, batchOf([value]))
     const read = async (client: RawClient): Promise<string | undefined> =>
       recordsIn(partitionsOf(await fetchFrom(client, [{ topic: 'notes' }])).get('notes/0')!.records)[0]?.value
