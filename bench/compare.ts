@@ -1,7 +1,7 @@
 /**
  * `npx node bench/compare.ts [COMMIT --rounds N --rows one-record,batches --servers this,control]`: the CPU that
- * produce requests cost this checkout, divided by what they cost an earlier commit (left out: the newest). It tells a
- * change of a few percent also on a busy machine:
+ * produce requests, jobs and delayed messages cost this checkout, divided by what they cost an earlier commit (left
+ * out: the newest). It tells a change of a few percent also on a busy machine:
  *
  * - All brokers run at the same time and take short turns under load, so each of them has the same good and bad
  *   moments.
@@ -9,11 +9,13 @@
  * - V8 compiles the same source differently from process to process, which is worth a few percent. So each round starts
  *   new processes.
  */
+import { freePort } from '../test/ports.ts'
 import { checkOut } from './earlier-commit.ts'
 import { benchOptions, figure, median, wants } from './harness.ts'
 import { runAppends } from './loads/append.ts'
 import { Client } from './loads/client.ts'
 import { KafkaAppend, OffsetLedger } from './loads/kafka-append.ts'
+import { delayedTurn, jobBatchesTurn, jobsTurn } from './loads/pending-turns.ts'
 import { dataFolder, startRingmq, type Subject } from './subjects.ts'
 import { Codec, compress, decompress } from '../src/record/compression.ts'
 import { batchField, recordBatch, sealBatch } from './wire.ts'
@@ -25,12 +27,27 @@ interface Load {
   readonly compressed?: boolean
 }
 
+interface Broker extends Subject {
+  readonly jobsPort: number
+}
+interface Row {
+  readonly name: string
+  /** Returns the CPU µs that a request, a job or a delayed message cost. */
+  readonly turn: (broker: Broker, topicSettings?: Readonly<Record<string, string>>) => Promise<number>
+}
+
 const options = benchOptions()
 const [revision = 'HEAD'] = options.names
 const loads: readonly Load[] = [
   { name: 'one-record', recordsPerBatch: 1, requests: 4000 },
   { name: 'batches', recordsPerBatch: 15, requests: 1000 },
   { name: 'lz4-batches', recordsPerBatch: 15, requests: 1000, compressed: true }
+]
+const rows: readonly Row[] = [
+  ...loads.map((load): Row => ({ name: load.name, turn: async (broker, topic) => await runTurn(broker, load, topic) })),
+  { name: 'jobs', turn: async broker => await jobsTurn(broker, broker.jobsPort) },
+  { name: 'job-batches', turn: jobBatchesTurn },
+  { name: 'delayed', turn: delayedTurn }
 ]
 /**
  * Ways to run this checkout, each with the most that a request may cost there, as a multiple of the earlier commit's
@@ -109,43 +126,47 @@ async function runTurn (
 }
 
 /** Returns the CPU µs that a request cost each broker. */
-async function runRound (subjects: readonly Subject[], load: Load): Promise<number[]> {
+async function runRound (subjects: readonly Broker[], row: Row): Promise<number[]> {
   const costs = subjects.map((): number[] => [])
   for (let turn = -warmupTurns; turn < turns; turn++) {
     for (const index of turn % 2 === 0 ? subjects.keys() : [...subjects.keys()].reverse()) {
-      const cost = await runTurn(subjects[index]!, load, ways[index - 1]?.topic)
+      const cost = await row.turn(subjects[index]!, ways[index - 1]?.topic)
       if (turn >= 0) costs[index]!.push(cost)
     }
   }
   return costs.map(costs => costs.sort((a, b) => a - b)[costs.length >> 2]!)
 }
 
+async function start (folder: string, flags: readonly string[], root?: string): Promise<Broker> {
+  const jobsPort = await freePort()
+  const subject = await startRingmq({
+    flush: 'os',
+    threads: 1,
+    dataDir: dataFolder(folder),
+    flags: [...flags, '--jobs-port', String(jobsPort), '--log-internal-flush', 'os'],
+    ...root === undefined ? {} : { root }
+  })
+  return { ...subject, jobsPort }
+}
+
 const root = checkOut(revision)
-const wanted = loads.filter(({ name }) => wants(options.rows, name))
-const rounds = new Map(wanted.map(load => [load, [] as number[][]]))
+const wanted = rows.filter(({ name }) => wants(options.rows, name))
+const rounds = new Map(wanted.map(row => [row, [] as number[][]]))
 for (let round = 0; round < options.rounds; round++) {
-  const subjects = [await startRingmq({ flush: 'os', threads: 1, dataDir: dataFolder('base'), root })]
+  const subjects = [await start('base', [], root)]
   for (const [index, { flags, isControl = false }] of ways.entries()) {
-    subjects.push(
-      await startRingmq({
-        flush: 'os',
-        threads: 1,
-        dataDir: dataFolder(`way-${index}`),
-        flags,
-        ...isControl ? { root } : {}
-      })
-    )
+    subjects.push(await start(`way-${index}`, flags, isControl ? root : undefined))
   }
-  for (const load of wanted) {
-    const costs = await runRound(subjects, load)
-    rounds.get(load)!.push(costs)
-    console.log(`round ${round + 1}, ${load.name}: ${costs.map(figure).join(', ')} µs`)
+  for (const row of wanted) {
+    const costs = await runRound(subjects, row)
+    rounds.get(row)!.push(costs)
+    console.log(`round ${round + 1}, ${row.name}: ${costs.map(figure).join(', ')} µs`)
   }
   await Promise.all(subjects.map(async subject => await subject.stop()))
 }
 
 console.log(
-  `| produce requests | CPU µs a request, ${revision} | ${
+  `| work | CPU µs each, ${revision} | ${
     ways.map(({ name, limit }) => `${name}, ÷ ${revision} (limit ${limit})`).join(' | ')
   } |`
 )
@@ -159,7 +180,9 @@ for (const [{ name }, costs] of rounds) {
   })
   console.log(`| ${name} | ${figure(median(costs.map(([base]) => base!)))} | ${cells.join(' | ')} |`)
 }
-for (const load of wanted) {
-  if (load.compressed === true) console.log(`${load.name}: to unpack one takes ${figure(unpackingOf(load))} µs`)
+for (const load of loads) {
+  if (load.compressed === true && wants(options.rows, load.name)) {
+    console.log(`${load.name}: to unpack one takes ${figure(unpackingOf(load))} µs`)
+  }
 }
 process.exit(0)
