@@ -51,6 +51,10 @@ export class OptionalTable {
     const column = this.#columns[columnTags[name]]
     return column?.texts!.text(column.values.get(row)) ?? ''
   }
+  /** The number of different texts in a column. */
+  textCount (name: TextColumn): number {
+    return this.#columns[columnTags[name]]?.texts!.count ?? 0
+  }
   /** The total UTF-8 length of the different texts in a column. */
   textBytes (name: TextColumn): number {
     return this.#columns[columnTags[name]]?.texts!.bytes ?? 0

@@ -20,6 +20,7 @@ import { isOwnerOf } from './job-access.ts'
 import { jobBytes } from './job-bodies.ts'
 import { allTubesMax } from './job-limits.ts'
 import type { JobParts } from './job-parts.ts'
+import { keepsResult } from './job-rows.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from './messages.ts'
 import type { Tube, Tubes } from './tubes.ts'
 import { OpenRequests } from './open-requests.ts'
@@ -456,7 +457,7 @@ function respond (
 
 export function describe (row: number, { rows }: PendingStore): Omit<ClaimedJob, 'body'> {
   const jobs = rows.jobs!
-  return {
+  const job = {
     id: rows.id(row),
     tube: jobs.tube(row),
     priority: jobs.priority(row),
@@ -464,4 +465,7 @@ export function describe (row: number, { rows }: PendingStore): Omit<ClaimedJob,
     attempts: jobs.attempts(row),
     crashes: jobs.crashes(row)
   }
+  if (!rows.optional.has(row)) return job
+  const key = rows.optional.text(row, 'key')
+  return Object.assign(job, key !== '' && { key }, keepsResult(rows, row) && { keepsResult: true })
 }

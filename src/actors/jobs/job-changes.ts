@@ -8,9 +8,10 @@
  * | taken back: TTR over, worker lost   | kept     | + 1     |
  * | kicked while buried                 | 0        | 0       |
  *
- * Below the feature level {@link jobCrashesLevel}, no job is postponed and no crash is counted.
+ * Below the feature level {@link jobCrashesLevel}, no job is postponed and no crash is counted. Below
+ * {@link schedulesLevel}, or beyond their budget, last errors are kept only in the leader's memory.
  */
-import { jobCrashesLevel } from '../../base/versions.ts'
+import { jobCrashesLevel, schedulesLevel } from '../../base/versions.ts'
 import { crashesMax, type JobColumns } from '../../pending/entries.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Claim } from './claims.ts'
@@ -18,12 +19,25 @@ import type { JobParts } from './job-parts.ts'
 import type { FinishJob } from './messages.ts'
 import { atOnce } from './new-jobs.ts'
 import type { Reservation } from './reservations.ts'
+import type { Ending, Results } from './results.ts'
 import type { Tubes } from './tubes.ts'
+import type { Waiters } from './waiters.ts'
+
+/** The last errors of reservations that their workers did not end. */
+export const takenBackErrors = {
+  expired: 'the time to run (TTR) expired',
+  lost: 'the connection to the worker was lost'
+} as const
+/** The approximate size of the objects that hold a stored text. */
+const textOverheadBytes = 128
+const cancelled: Ending = { outcome: 'cancelled', token: 0 }
 
 type Change = { -readonly [Name in keyof JobColumns]?: JobColumns[Name] }
 
 export interface JobChangesOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
+  readonly results: Results
+  readonly waiters: Waiters
 }
 
 /** Each method takes a job that has no log entry in flight, and marks it busy until the new entry is committed. */
@@ -34,32 +48,34 @@ export class JobChanges {
     this.#options = options
   }
 
-  delete (row: number, token: number, committed: () => void): void {
-    const { totals } = this.#options.tubes().pick(row)!
-    this.#options.entries.end(row, token, () => {
-      totals.deleted++
-      committed()
-    })
+  /** Completes a job for its worker, or cancels it for any other client. */
+  delete (row: number, { token, isLate, result, resultDropped }: FinishJob, committed: () => void): void {
+    // No worker can have run a job whose children are unfinished.
+    const hasRun = token !== 0 || (isLate === true && this.#options.flows().unfinishedChildren(row) === 0)
+    this.#end(row, hasRun ? { outcome: 'completed', token, result, resultDropped } : cancelled, committed)
+  }
+
+  /** Cancels a job because another job of its flow was cancelled. */
+  cancel (row: number): void {
+    this.#end(row, cancelled, () => {})
   }
 
   /** Releases, buries or kicks a job. */
-  move (row: number, { id, to, delayMs, priority, postpone, error }: FinishJob, committed: () => void): void {
-    const { rows, tubes, entries, histories, dateMs } = this.#options
+  move (row: number, { id, token, to, delayMs, priority, postpone, error }: FinishJob, committed: () => void): void {
+    const { rows, histories, dateMs } = this.#options
     const change: Change = to === 'buried'
       ? { state: RowState.buried, due: dateMs() }
       : { state: RowState.job, due: delayMs > 0 ? dateMs() + delayMs : atOnce }
     if (priority !== -1) change.priority = priority
     const count = to === 'buried' ? 'buries' : rows().state(row) === RowState.reserved ? 'releases' : 'kicks'
-    let uncounted = 0
-    if (count === 'kicks') uncounted = this.#reset(row, change)
-    else if (count === 'releases' && postpone === true) uncounted = this.#postpone(row, change)
-    tubes().pick(row)
-    entries.change(row, change, () => {
+    const isPostponed = count === 'releases' && postpone === true
+    const uncounted = count === 'kicks' ? this.#reset(row, change) : isPostponed ? this.#postpone(row, change) : 0
+    this.#change(row, change, token, count === 'kicks' || isPostponed ? undefined : error, hasEnded => {
+      if (hasEnded) return committed()
       const history = histories.of(id)
       history[count]++
       history.earlierAttempts += uncounted
       history.delayMs = delayMs
-      if (error !== undefined) history.lastError = error
       committed()
     })
   }
@@ -78,20 +94,82 @@ export class JobChanges {
     })
   }
 
-  /** Makes a reserved job ready again, because its TTR has expired or its worker is gone. */
+  /**
+   * Ends a reservation because its TTR has expired or its worker is gone. The job is ready again, unless it has had as
+   * many attempts as its tube allows.
+   */
   takeBack ({ row, id, abandoned }: Reservation): void {
-    const { rows, tubes, entries, histories } = this.#options
-    const change: Change = { state: RowState.job, due: atOnce, token: 0 }
-    let uncounted = 0
-    if (abandoned === 'postponed') uncounted = this.#postpone(row, change)
-    else if (this.#countsCrashes) change.crashes = Math.min(rows().jobs!.crashes(row) + 1, crashesMax)
+    const { rows, tubes, histories, dateMs } = this.#options
+    const isPostponed = abandoned === 'postponed'
+    const isExhausted = !isPostponed && tubes().isExhausted(row)
+    const change: Change = isExhausted
+      ? { state: RowState.buried, due: dateMs(), token: 0 }
+      : { state: RowState.job, due: atOnce, token: 0 }
+    const uncounted = isPostponed ? this.#postpone(row, change) : 0
+    if (!isPostponed && this.#countsCrashes) change.crashes = Math.min(rows().jobs!.crashes(row) + 1, crashesMax)
     const { totals } = tubes().pick(row)!
-    entries.change(row, change, () => {
+    this.#change(row, change, 0, isPostponed ? undefined : takenBackErrors[abandoned ?? 'expired'], hasEnded => {
+      if (isExhausted) totals.exhausted++
+      if (abandoned === undefined) totals.timeouts++
+      if (hasEnded) return
       if (uncounted > 0) histories.of(id).earlierAttempts += uncounted
-      if (abandoned !== undefined) return
-      histories.of(id).timeouts++
-      totals.timeouts++
+      if (abandoned === undefined) histories.of(id).timeouts++
+      if (isExhausted) histories.of(id).buries++
     })
+  }
+
+  /**
+   * Writes a change with the job's new last error, if it has one. Under the policy `run`, burying a child ends it for
+   * good instead: a kick could otherwise block a parent that is already running.
+   * @param token  the token of the request, or 0
+   */
+  #change (
+    row: number,
+    change: Change,
+    token: number,
+    error: string | undefined,
+    committed: (hasEnded: boolean) => void
+  ): void {
+    const { rows, flows, tubes, entries, histories } = this.#options
+    const isStored = error !== undefined && this.#storesErrors
+    const before = rows().optional.text(row, 'lastError')
+    // An older error must not pass for the last one.
+    const lastError = error === undefined ? before : isStored ? error : ''
+    if (change.state === RowState.buried && flows().failsForGood(row)) {
+      return this.#end(row, { outcome: 'failed', token, lastError }, () => committed(true))
+    }
+    if (lastError !== before) change.optional = { lastError }
+    tubes().pick(row)
+    entries.change(row, change, () => {
+      if (error !== undefined && !isStored) histories.of(rows().id(row)).lastError = error
+      committed(false)
+    })
+  }
+
+  /** Every unfinished job ends here. It becomes a done job, or is removed. */
+  #end (row: number, ending: Ending, committed: () => void): void {
+    const { rows, tubes, entries, bodies, histories, results, waiters } = this.#options
+    const { outcome, token } = ending
+    const id = rows().id(row)
+    const isKept = rows().optional.has(row) && results.keeps(row, outcome)
+    const { name, totals } = tubes().pick(row)!
+    const ended = (): void => {
+      bodies.forget(id)
+      histories.delete(id)
+      if (outcome !== 'failed') totals.deleted++
+      if (!isKept) waiters.removed(id, name, outcome)
+      committed()
+    }
+    if (isKept) results.store(row, ending, ended)
+    else entries.end(row, token, ended)
+  }
+
+  /** Whether rows can take another error. Ending a reservation must work either way. */
+  get #storesErrors (): boolean {
+    const { rows, featureLevel, jobLimits } = this.#options
+    const { optional } = rows()
+    const bytes = optional.textBytes('lastError') + textOverheadBytes * optional.textCount('lastError')
+    return featureLevel() >= schedulesLevel && bytes < jobLimits.errorsBytesMax
   }
 
   get #countsCrashes (): boolean {

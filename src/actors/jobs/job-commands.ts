@@ -3,13 +3,15 @@
  * flight waits for that entry, and then starts again.
  */
 import { Operation } from '../../base/domain/acl.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { jobBounds } from '../../base/domain/job-bounds.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Claim, Claims } from './claims.ts'
 import { finishOperation } from './job-access.ts'
 import type { JobChanges } from './job-changes.ts'
 import type { JobParts } from './job-parts.ts'
-import { findJob } from './job-rows.ts'
+import { findJob, outcomeOf } from './job-rows.ts'
 import type { AbandonJobs, ClaimJob, ExtendJob, FinishJob } from './messages.ts'
 import type { Tubes } from './tubes.ts'
 
@@ -40,8 +42,9 @@ export class JobCommands {
   }
 
   finish (request: FinishJob, out: Outbox): void {
-    const { replica, busy, store, tubes, changes, responses } = this.#options
-    const { id, token, to } = request
+    const { replica, busy, store, tubes, flows, entries, changes, responses, dateMs } = this.#options
+    const { id, token, to, result } = request
+    if (this.#isTooLarge(request, 'result', result, jobBounds.resultBytesMax, out)) return
     const { rows, outcomes } = store()
     const row = this.#rowOf(request, 'jobFinish', finishOperation(request))
     // This may be the retry of a delete whose response was lost.
@@ -49,35 +52,52 @@ export class JobCommands {
       const isDone = to === 'deleted' && outcomes.of(id) !== undefined && outcomes.offsetOf(id) === token
       return this.#repeated(request, isDone, out)
     }
-    if (busy.has(row)) return busy.wait(row, () => this.finish(request, out))
-    const jobs = rows.jobs!
-    const state = rows.state(row)
-    const isHeld = state === RowState.reserved
-    if (!isHeld && token !== 0) return this.#repeated(request, to !== 'deleted' && jobs.token(row) === token, out)
-    const isKick = !isHeld && to === 'ready'
-    if ((isHeld && jobs.token(row) !== token) || (isKick && !tubes().isKickable(row))) {
-      return responses.done(request, false, out)
+    if (busy.has(row)) {
+      // The result is borrowed for this turn only.
+      const own = { ...request, result: result && new Uint8Array(result) }
+      return busy.wait(row, () => this.finish(own, out))
     }
+    const isOwn = rows.jobs!.token(row) === token
+    const state = rows.state(row)
+    if (state === RowState.done) {
+      const endedBy = outcomeOf(rows, row) === 'failed' ? 'buried' : 'deleted'
+      return this.#repeated(request, isOwn && to === endedBy, out)
+    }
+    const isHeld = state === RowState.reserved
+    if (!isHeld && token !== 0) return this.#repeated(request, isOwn && to !== 'deleted', out)
+    const isAllowed = isHeld
+      ? isOwn
+      : to === 'deleted' || (flows().heldAs(row) === undefined && (to === 'buried' || tubes().isKickable(row)))
+    if (!isAllowed) return responses.done(request, false, out)
     if (!replica.canAppend) return responses.fail(request, out)
     const committed = (): void => responses.done(request, true, out)
-    if (to === 'deleted') changes.delete(row, token, committed)
+    if (to === 'deleted') changes.delete(row, request, committed)
     else changes.move(row, request, committed)
+    if (entries.isOverdue) entries.flush(dateMs(), out)
     out.turnEnd()
   }
 
   extend (request: ExtendJob, out: Outbox): void {
-    const { busy, reservations, responses, deadlineOf } = this.#options
+    const { progress } = request
+    if (this.#isTooLarge(request, 'progress', progress, jobBounds.progressBytesMax, out)) return
+    this.#extend(request, progress && new Uint8Array(progress), out)
+  }
+
+  /** @param report  a copy of the request's progress */
+  #extend (request: ExtendJob, report: Uint8Array | undefined, out: Outbox): void {
+    const { busy, reservations, progress, responses, deadlineOf } = this.#options
     const row = this.#rowOf(request, 'jobFinish', Operation.Read)
-    if (busy.has(row)) return busy.wait(row, () => this.extend(request, out))
+    if (busy.has(row)) return busy.wait(row, () => this.#extend(request, report, out))
     const reservation = reservations.of(row)
     if (reservation?.token !== request.token || reservation.abandoned !== undefined) {
       return responses.done(request, false, out)
     }
     reservations.extend(reservation, deadlineOf(row))
+    if (report !== undefined) progress.set(row, report)
     // The extension is valid only if this replica is still the leader: a new leader has its own deadline.
     responses.confirm(out, () => {
       const isHeld = reservations.of(row) === reservation && reservation.abandoned === undefined
-      if (!isHeld || busy.has(row)) return this.extend(request, out)
+      if (!isHeld || busy.has(row)) return this.#extend(request, undefined, out)
       // The worker counts its TTR from the response, however long the confirmation took.
       reservations.extend(reservation, deadlineOf(row))
       responses.done(request, true, out)
@@ -106,6 +126,20 @@ export class JobCommands {
         if (--open === 0) this.abandon(request, out)
       })
     }
+  }
+
+  /** Rejects the request if the bytes exceed their limit. */
+  #isTooLarge (
+    request: FinishJob | ExtendJob,
+    name: string,
+    bytes: Uint8Array | undefined,
+    bytesMax: number,
+    out: Outbox
+  ): boolean {
+    if (bytes === undefined || bytes.length <= bytesMax) return false
+    const text = `a job's ${name} has ${bytes.length} bytes; the limit is ${bytesMax}, so store it elsewhere`
+    this.#options.responses.reject(request, ErrorCode.MESSAGE_TOO_LARGE, out, text)
+    return true
   }
 
   /** Returns the row of the request's job, or -1 if there is no such job or the client lacks the right. */

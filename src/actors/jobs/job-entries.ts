@@ -21,6 +21,7 @@ export class JobEntries {
   readonly #busy: BusyRows
   readonly #puts = new EntryWriter(true)
   readonly #changes = new EntryWriter(true)
+  readonly #overwrites = new EntryWriter(true)
   readonly #ends = new EntryWriter(true)
 
   constructor (replica: PendingReplica, busy: BusyRows, rows: () => Rows) {
@@ -31,7 +32,7 @@ export class JobEntries {
 
   /** Whether entries are waiting for the end of the turn. */
   get isDue (): boolean {
-    return this.#changes.count + this.#ends.count > 0
+    return this.#changes.count + this.#overwrites.count + this.#ends.count > 0
   }
 
   /** Whether a new job of this size has to go into the next batch. */
@@ -39,15 +40,19 @@ export class JobEntries {
     return this.#puts.count > 0 && this.#puts.size + bodyBytes > putBytesMax
   }
 
+  /** Whether the results of this turn fill a batch, so that {@link flush} must not wait for the turn's end. */
+  get isOverdue (): boolean {
+    return this.#overwrites.size > putBytesMax
+  }
+
   put (id: number, columns: JobColumns, body: Uint8Array, createdMs: number): void {
-    const puts = this.#puts
-    const bytes = bodyHeadBytes + body.length
-    puts.reserve(bytes)
-    // The one copy on the way from the socket to the log's memory.
-    puts.bytes.set(body, puts.end + bodyHeadBytes)
-    finishBody(puts.bytes, puts.end, puts.end + bytes, createdMs, 0, body.length)
-    puts.end += bytes
-    puts.putJob(id, columns, bytes)
+    writeJob(this.#puts, id, columns, body, createdMs)
+  }
+
+  /** Replaces all columns and the body of an existing job. */
+  overwrite (row: number, columns: JobColumns, body: Uint8Array, createdMs: number, taken: RowFree): void {
+    writeJob(this.#overwrites, this.#rows().id(row), columns, body, createdMs)
+    this.#busy.wait(row, taken)
   }
 
   /** @param taken  called when the change is committed */
@@ -79,16 +84,28 @@ export class JobEntries {
 
   flush (timestampMs: number, out: Outbox): void {
     if (this.#changes.count > 0) this.#append(this.#changes, ControlType.change, timestampMs, out)
+    if (this.#overwrites.count > 0) this.#append(this.#overwrites, ControlType.put, timestampMs, out)
     if (this.#ends.count > 0) this.#append(this.#ends, ControlType.end, timestampMs, out)
   }
 
   clear (): void {
     this.#puts.clear()
     this.#changes.clear()
+    this.#overwrites.clear()
     this.#ends.clear()
   }
 
   #append (entries: EntryWriter, type: number, timestampMs: number, out: Outbox): void {
     this.#replica.append(entries.frame(0, { type, offsets: 1, timestampMs }), out)
   }
+}
+
+function writeJob (puts: EntryWriter, id: number, columns: JobColumns, body: Uint8Array, createdMs: number): void {
+  const bytes = bodyHeadBytes + body.length
+  puts.reserve(bytes)
+  // The one copy on the way from the socket to the log's memory.
+  puts.bytes.set(body, puts.end + bodyHeadBytes)
+  finishBody(puts.bytes, puts.end, puts.end + bytes, createdMs, 0, body.length)
+  puts.end += bytes
+  puts.putJob(id, columns, bytes)
 }

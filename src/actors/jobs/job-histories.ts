@@ -7,7 +7,8 @@ export interface JobHistory {
   releases: number
   buries: number
   kicks: number
-  lastError?: string
+  /** The last error, if the job's row could not store it. */
+  lastError?: string | undefined
 }
 
 export const noHistory: Readonly<JobHistory> = {

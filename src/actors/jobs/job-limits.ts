@@ -16,6 +16,15 @@ export interface JobLimits {
   readonly idempotencyKeysBytesMax: number
   /** The maximum total size of new jobs that are not committed yet. */
   readonly putsBytesMax: number
+  /** The maximum number of done jobs that no flow needs, and the maximum total size of all results. */
+  readonly resultsMax: number
+  readonly resultsBytesMax: number
+  /** The maximum memory for progress reports, and for last errors. */
+  readonly progressBytesMax: number
+  readonly errorsBytesMax: number
+  /** The maximum number of waits, and of the jobs that they wait for. An awaited job takes about 150 bytes. */
+  readonly waitsMax: number
+  readonly awaitedJobsMax: number
 }
 
 /** @param heapBytes  the limit of the thread's heap */
@@ -28,7 +37,13 @@ export function jobLimitsOf (heapBytes = 2 ** 31): JobLimits {
     keysMax: 100_000,
     historiesMax: Math.floor(heapBytes / 16_384),
     idempotencyKeysBytesMax: 512 << 20,
-    putsBytesMax: 128 << 20
+    putsBytesMax: 128 << 20,
+    resultsMax: 1_000_000,
+    resultsBytesMax: 1 << 30,
+    progressBytesMax: 64 << 20,
+    errorsBytesMax: Math.min(64 << 20, heapBytes / 16),
+    waitsMax: 10_000,
+    awaitedJobsMax: Math.floor(heapBytes / 2048)
   }
 }
 

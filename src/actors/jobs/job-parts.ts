@@ -4,12 +4,14 @@ import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
+import type { Flows } from './flows.ts'
 import type { JobAccess } from './job-access.ts'
 import type { JobBodies } from './job-bodies.ts'
 import type { JobEntries } from './job-entries.ts'
 import type { JobHistories } from './job-histories.ts'
 import type { JobLimits } from './job-limits.ts'
 import type { JobResponses } from './job-responses.ts'
+import type { Progress } from './progress.ts'
 import type { Reservations } from './reservations.ts'
 
 export interface JobParts {
@@ -19,6 +21,7 @@ export interface JobParts {
   readonly jobLimits: JobLimits
   readonly store: () => PendingStore
   readonly rows: () => Rows
+  readonly flows: () => Flows
   readonly dateMs: () => number
   /** Returns the monotonic time, in milliseconds. */
   readonly now: () => number
@@ -31,6 +34,7 @@ export interface JobParts {
   readonly bodies: JobBodies
   readonly reservations: Reservations
   readonly histories: JobHistories
+  readonly progress: Progress
   /** Calls `respond` after a ReadIndex round, or never if the leader is deposed first. */
   readonly confirm: (out: Outbox, respond: () => void) => void
 }

@@ -8,7 +8,7 @@
  *                        | release       |  +-- release, kick; the TTR expires, the worker is gone
  *                        |               v  |
  *                        +---------- reserved --bury--> buried --kick--> ready
- *                                        +--delete--> removed, as from all other states
+ *                                        +--delete--> removed or done, as from all other states
  * ```
  * Reservation deadlines are kept only in memory. docs/guides/jobs.md explains the rules and the reasons for them.
  */
@@ -20,7 +20,9 @@ import type { Outbox, TimerId } from '../../runtime/actor.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
 import type { PendingReads } from '../pending/reads.ts'
+import { Cancellations } from './cancellations.ts'
 import { Claims, type Claim, type ClaimOver, type JobAgain, type RateDue } from './claims.ts'
+import { Flows } from './flows.ts'
 import { JobAccess, type TubeRights } from './job-access.ts'
 import { JobBodies, type JobBodiesRead } from './job-bodies.ts'
 import { JobChanges } from './job-changes.ts'
@@ -36,8 +38,12 @@ import { type FromClient, isRepeatable, type JobMessage, type JobsPut, reject } 
 import { NewJobs, type NewJobsOptions, type Put } from './new-jobs.ts'
 import { Pauses } from './pauses.ts'
 import { Placement } from './placement.ts'
+import { Progress } from './progress.ts'
 import { Reservations } from './reservations.ts'
+import { Results } from './results.ts'
+import { Statuses } from './statuses.ts'
 import { type JobCounts, Tubes } from './tubes.ts'
+import { Waiters, type WaitOver } from './waiters.ts'
 
 /** The maximum number of expired reservations that are ended per turn. */
 const overduePerTurn = 8192
@@ -55,7 +61,15 @@ export interface JobsTime extends Message {
 export interface JobsBegin extends Message {
   readonly kind: 'jobs-begin'
 }
-export type JobEvent = JobsTime | JobsBegin | JobBodiesRead | ClaimOver | JobAgain | RateDue
+export type JobEvent = JobsTime | JobsBegin | JobBodiesRead | ClaimOver | JobAgain | RateDue | WaitOver
+
+/** What the broker's metrics show of the queue. */
+export interface QueueCounts extends JobCounts {
+  readonly resultBytes: number
+  readonly droppedResults: number
+  readonly evictedResults: number
+  readonly awaited: number
+}
 
 export interface JobSettings {
   /** Returns the cluster's feature level as this broker knows it. The default is the highest level. */
@@ -88,15 +102,22 @@ export class JobQueue {
   readonly #kicks: Kicks
   readonly #pauses: Pauses
   readonly #limitRows: LimitRows
+  readonly #progress: Progress
+  readonly #results: Results
+  readonly #statuses: Statuses
+  readonly #waiters: Waiters
+  readonly #cancellations: Cancellations
   #store!: PendingStore
   #tubes!: Tubes<Claim>
+  #flows!: Flows
   #now = 0
   #dateMs = 0
   /** The monotonic time at which the {@link JobsTime} timer fires. */
   #timeAt = Infinity
   #timer: TimerId | undefined
 
-  constructor (options: JobQueueOptions, busy: BusyRows) {
+  /** @param isDiskFull  whether the disk has space only for ending reservations */
+  constructor (options: JobQueueOptions, busy: BusyRows, isDiskFull: () => boolean) {
     const { replica, reads, featureLevel = () => featureRange.max, jobLimits = jobLimitsOf() } = options
     this.#replica = replica
     this.#busy = busy
@@ -105,6 +126,7 @@ export class JobQueue {
     this.#bodies = new JobBodies(replica, reads)
     const responses = this.#responses = new JobResponses(replica)
     this.#histories = new JobHistories(jobLimits.historiesMax)
+    this.#progress = new Progress(jobLimits.progressBytesMax)
     const parts = {
       replica,
       busy,
@@ -113,6 +135,8 @@ export class JobQueue {
       store: () => this.#store,
       rows: () => this.#store.rows,
       tubes: () => this.#tubes,
+      flows: () => this.#flows,
+      progress: this.#progress,
       dateMs: () => this.#dateMs,
       now: () => this.#now,
       deadlineOf: (row: number) => this.#now + this.#store.rows.jobs!.ttrMs(row),
@@ -125,13 +149,18 @@ export class JobQueue {
       histories: this.#histories
     }
     const claims = this.#claims = new Claims(parts)
-    const views = this.#views = new JobViews(parts)
-    const changes = this.#changes = new JobChanges(parts)
+    const results = this.#results = new Results({ ...parts, isDiskFull, removed: (...job) => waiters.removed(...job) })
+    const statuses = this.#statuses = new Statuses({ ...parts, results })
+    const waiters: Waiters = this.#waiters = new Waiters({ ...parts, statuses })
+    const views = this.#views = new JobViews({ ...parts, results, statuses })
+    const changes = this.#changes = new JobChanges({ ...parts, results, waiters })
+    const cancellations = this.#cancellations = new Cancellations({ ...parts, changes })
     const { state, limits } = options
     this.#newJobs = new NewJobs({
       ...parts,
       state,
       limits,
+      results,
       respond: (put, out) => this.#respondToPut(put, out),
       reject: (request, errorCode, out) => responses.reject(request, errorCode, out)
     })
@@ -142,17 +171,28 @@ export class JobQueue {
       fail: (request, out) => responses.fail(request, out)
     })
     const limitRows = this.#limitRows = new LimitRows({ ...parts, claims, newJobs: this.#newJobs })
-    const placement = this.placement = new Placement({ ...parts, claims, views, pauses, limitRows })
+    const placement = this.placement = new Placement({
+      ...parts,
+      claims,
+      views,
+      pauses,
+      limitRows,
+      results,
+      waiters,
+      cancellations
+    })
     this.#commands = new JobCommands({ ...parts, claims, changes, processDue: out => this.#processDue(out) })
     this.#kicks = new Kicks({ ...parts, changes, placement })
   }
 
   /** The job counts of all tubes together, or undefined until the queue is ready. */
-  get counts (): JobCounts | undefined {
-    return this.#isReady ? this.#tubes.counts : undefined
+  get counts (): QueueCounts | undefined {
+    if (!this.#isReady) return undefined
+    const { bytes: resultBytes, totals: { dropped: droppedResults, evicted: evictedResults } } = this.#results
+    return { ...this.#tubes.counts, resultBytes, droppedResults, evictedResults, awaited: this.#waiters.idCount }
   }
 
-  /** Whether no request is waiting for a response, not counting claims. */
+  /** Whether no request is waiting for a response, not counting claims and waits. */
   get isIdle (): boolean {
     return this.#responses.open.size === 0
   }
@@ -174,13 +214,19 @@ export class JobQueue {
 
   begin (store: PendingStore, out: Outbox): void {
     this.#store = store
-    this.#tubes = new Tubes(store.rows)
+    this.#forgetRows()
     this.#views.begin()
     this.#placeRows(out)
   }
 
   get #isReady (): boolean {
     return this.placement.isComplete
+  }
+
+  /** Empties the tubes and flows. A follower keeps none. */
+  #forgetRows (): void {
+    const flows = this.#flows = new Flows(this.#store.rows, row => this.placement.refresh(row))
+    this.#tubes = new Tubes(this.#store.rows, { heldAs: row => flows.heldAs(row) })
   }
 
   #placeRows (out: Outbox): void {
@@ -200,8 +246,11 @@ export class JobQueue {
     this.#entries.clear()
     this.#bodies.stop()
     this.#histories.clear()
-    // A follower keeps no tubes.
-    this.#tubes = new Tubes(this.#store.rows)
+    this.#waiters.stop(out)
+    this.#results.stop()
+    this.#progress.clear()
+    this.#cancellations.stop()
+    this.#forgetRows()
     if (this.#timer !== undefined) out.cancel(this.#timer)
     this.#timer = undefined
     this.#timeAt = Infinity
@@ -218,6 +267,7 @@ export class JobQueue {
       if (!this.#isReady) return
       if (message.kind === 'use-tubes') this.#views.use(message, this.#now)
       else if (message.kind === 'end-claim') this.#claims.endForClient(message, out)
+      else this.#waiters.endForClient(message, out)
       return
     }
     if (!this.#isReady || !this.#access.canDecide(message as FromClient)) {
@@ -225,6 +275,7 @@ export class JobQueue {
     }
     if (message.kind === 'claim-jobs') return this.#claims.take(message, out)
     if (this.#responses.open.size >= openMax) return reject(message, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
+    if (message.kind === 'wait-jobs') return this.#waiters.take(message, out)
     this.#responses.open.add(message)
     switch (message.kind) {
       case 'put-jobs':
@@ -246,8 +297,11 @@ export class JobQueue {
       case 'find-job':
       case 'list-tubes':
         return this.#views.handle(message, out)
+      case 'find-statuses':
+      case 'list-children':
+        return this.#statuses.handle(message, out)
       default:
-        this.#responses.reject(message, ErrorCode.UNSUPPORTED_VERSION, out)
+        message satisfies never
     }
   }
 
@@ -265,6 +319,7 @@ export class JobQueue {
     if (!this.#isReady) return
     this.#newJobs.advance(this.#store.end, out)
     this.#responses.serveConfirmed(this.#store.end)
+    if (this.#waiters.isDue) out.turnEnd()
     this.#processDue(out)
   }
 
@@ -279,6 +334,7 @@ export class JobQueue {
       this.#entries.flush(this.#dateMs, out)
     }
     this.#responses.serveConfirmed(this.#store.end)
+    this.#waiters.advance(out)
   }
 
   received (message: JobEvent, out: Outbox): void {
@@ -294,6 +350,9 @@ export class JobQueue {
         break
       case 'rate-due':
         this.#claims.rateDue(message.tube, out)
+        break
+      case 'wait-over':
+        this.#waiters.timeOver(message, out)
         break
       case 'job-again':
         if (this.#isReady && this.#store.rows.find(message.id) === message.row && !this.#busy.has(message.row)) {
@@ -326,12 +385,14 @@ export class JobQueue {
       this.#reservations.extend(next, this.#now + busyMs)
       if (!this.#busy.has(next.row) && !this.#claims.has(next.token)) this.#changes.takeBack(next)
     }
+    this.#cancellations.processDue()
+    this.#results.processDue()
     if (this.#claims.isDue || this.#newJobs.isDue || this.#entries.isDue) out.turnEnd()
     this.#wake(out)
   }
 
   #wake (out: Outbox): void {
-    const dueMs = this.#tubes.nextDue - this.#dateMs
+    const dueMs = this.#cancellations.isDue ? 0 : Math.min(this.#tubes.nextDue, this.#results.nextDue) - this.#dateMs
     const deadlineMs = (this.#reservations.next?.rank ?? Infinity) - this.#now
     const waitMs = Math.max(
       retryMs,

@@ -1,9 +1,43 @@
-/** Tells jobs from the other rows of `__jobs`. */
+/** Reads what a row of `__jobs` means: whether it is a job, and what its optional columns stand for. */
+import type { OptionalColumns } from '../../pending/optional-columns.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
+import type { JobOutcome, NewJob } from './messages.ts'
+
+/** The values of the column `outcome`, which are stored in the log. */
+export const StoredOutcome = { completed: 1, failed: 2, cancelled: 3, resultDropped: 4 } as const
+/** The values of the column `onChildFailure`, which are stored in the log. Every job of a flow has one. */
+export const StoredPolicy = { fail: 1, run: 2 } as const
 
 /** Returns the row of the job with this id, or -1. Rows that are no jobs have ids too, but clients cannot name them. */
 export function findJob (rows: Rows, id: number): number {
   const row = rows.find(id)
   const state = rows.state(row)
-  return state === RowState.job || state === RowState.reserved || state === RowState.buried ? row : -1
+  return state === RowState.job || state === RowState.reserved || state === RowState.buried || state === RowState.done
+    ? row
+    : -1
+}
+
+/** Returns undefined unless the job is done. */
+export function outcomeOf ({ optional }: Rows, row: number): JobOutcome | undefined {
+  const outcome = optional.number(row, 'outcome')
+  if (outcome === 0) return undefined
+  return outcome === StoredOutcome.failed ? 'failed' : outcome === StoredOutcome.cancelled ? 'cancelled' : 'completed'
+}
+
+export const isResultDropped = ({ optional }: Rows, row: number): boolean =>
+  optional.number(row, 'outcome') === StoredOutcome.resultDropped
+
+/** Whether the job's result may be stored, so that its worker should send one. */
+export const keepsResult = ({ optional }: Rows, row: number): boolean =>
+  optional.number(row, 'keepMs') !== 0 || optional.number(row, 'parent') !== 0
+
+/**
+ * Returns the optional columns of a new job, or undefined if it is a plain one.
+ * @param parent  the id of the job's parent, or 0
+ */
+export function optionalColumnsOf (job: NewJob, parent: number, isInFlow: boolean): OptionalColumns | undefined {
+  const { key, keepMs, onChildFailure = 'fail' } = job
+  if (!isInFlow && key === undefined && keepMs === undefined && job.onChildFailure === undefined) return undefined
+  const hasPolicy = isInFlow || job.onChildFailure !== undefined
+  return { key, keepMs, parent, onChildFailure: hasPolicy ? StoredPolicy[onChildFailure] : 0 }
 }

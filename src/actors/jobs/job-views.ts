@@ -2,16 +2,17 @@
 import { Operation } from '../../base/domain/acl.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { createdMsOf } from '../../pending/body.ts'
-import { RowState } from '../../pending/rows.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import { type Claim, describe } from './claims.ts'
 import { jobBytes } from './job-bodies.ts'
 import { noHistory } from './job-histories.ts'
 import { allTubesMax } from './job-limits.ts'
 import type { JobParts } from './job-parts.ts'
-import { findJob } from './job-rows.ts'
+import { findJob, isResultDropped, outcomeOf, StoredPolicy } from './job-rows.ts'
 import type { FindJob, JobFound, JobState, ListTubes, SeenJob, TubeCounts, TubesListed, UseTubes } from './messages.ts'
 import { limitsView } from './limits-view.ts'
+import type { Results } from './results.ts'
+import type { Statuses } from './statuses.ts'
 import type { Tube, Tubes } from './tubes.ts'
 
 /** An actor that serves job clients (an edge) is considered gone if it sends no {@link UseTubes} for this long. */
@@ -31,6 +32,8 @@ const tubeAgesMax = 4096
 
 export interface JobViewsOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
+  readonly results: Results
+  readonly statuses: Statuses
 }
 
 export class JobViews {
@@ -126,12 +129,12 @@ export class JobViews {
 
   #find (request: FindJob, now: number, dateMs: number, out: Outbox, done: (reply: Reply) => void): void {
     const { id, tube, state, limit, withBody, correlation } = request
-    const { store, bodies, histories, access } = this.#options
+    const { store, bodies, histories, access, results } = this.#options
     const { rows } = store()
     const row = findJob(rows, id)
     const found = id === 0
       ? this.#first(tube, state, limit)
-      : row === -1 ||
+      : row === -1 || results.isExpired(row) ||
           !access.allows(request, 'jobFind', withBody ? Operation.Read : Operation.Describe, rows.jobs!.tube(row))
       ? []
       : [row]
@@ -149,13 +152,14 @@ export class JobViews {
       const hasLeft = (row: number, index: number): boolean =>
         rows.find(jobs[index]!.id) !== row || rows.place(row).segment !== segments[index]
       if (!isRead && found.some(hasLeft)) return this.#find(request, now, dateMs, out, done)
-      const seen = (isRead ? jobs : []).map(({ dueMs, lastError, ...job }, index) => {
+      const seen = (isRead ? jobs : []).map(({ dueMs, lastError, progress, ...job }, index) => {
         const whole = read[index]!
         const createdMs = createdMsOf(whole)
-        const delayMs = histories.find(job.id)?.delayMs ?? Math.max(0, dueMs - createdMs)
-        // An error may quote the body, so it needs the same right.
-        const error = withBody && lastError !== undefined && { lastError }
-        return { ...job, ...error, delayMs, createdMs, body: withBody ? jobBytes(whole)! : noBody }
+        const delayMs = job.state === 'done' ? 0 : histories.find(job.id)?.delayMs ?? Math.max(0, dueMs - createdMs)
+        // An error or the progress may quote the body, so they need the same right.
+        const quotes = withBody &&
+          { ...lastError !== undefined && { lastError }, ...progress !== undefined && { progress } }
+        return { ...job, ...quotes, delayMs, createdMs, body: withBody ? jobBytes(whole)! : noBody }
       })
       done(
         {
@@ -173,7 +177,7 @@ export class JobViews {
     const { rows } = this.#options.store()
     const tube = this.#options.tubes().find(name)
     const found: number[] = []
-    if (tube === undefined || state === 'failed' || state === 'done') return found
+    if (tube === undefined) return found
     let bytes = 0
     for (const row of state === 'reserved' ? this.#reservedIn(name) : tube[state].inOrder()) {
       bytes += rows.bodyBytes(row)
@@ -194,17 +198,44 @@ export class JobViews {
   }
 
   #describe (row: number, now: number, dateMs: number): Omit<SeenJob, 'createdMs' | 'body'> {
-    const { store, reservations, histories } = this.#options
+    const { store, reservations, histories, progress, statuses } = this.#options
     const { rows } = store()
     const job = describe(row, store())
-    const state = stateOf(rows.state(row), rows.due(row) > dateMs)
-    const leftMs = state === 'delayed'
+    const state = statuses.stateOf(row)
+    const leftMs = state === 'delayed' || state === 'done'
       ? rows.due(row) - dateMs
       : state === 'reserved'
       ? (reservations.of(row)?.rank ?? now) - now
       : 0
     const { earlierAttempts, ...history } = histories.find(job.id) ?? noHistory
-    return { ...job, reserves: job.attempts + earlierAttempts, state, remainingMs: Math.max(0, leftMs), ...history }
+    return {
+      ...job,
+      reserves: job.attempts + earlierAttempts,
+      state,
+      remainingMs: Math.max(0, leftMs),
+      ...history,
+      ...this.#optionsOf(row),
+      lastError: statuses.lastErrorOf(row),
+      progress: progress.of(row)
+    }
+  }
+
+  /** Describes the job's result and its place in a flow, as far as it has them. */
+  #optionsOf (row: number): Partial<SeenJob> {
+    const rows = this.#options.rows()
+    const flows = this.#options.flows()
+    const { keepMs, parent, onChildFailure } = rows.optional.of(row) ?? {}
+    const outcome = outcomeOf(rows, row)
+    return {
+      ...keepMs !== undefined && { keepMs },
+      ...parent !== undefined && { parent },
+      ...onChildFailure !== undefined && {
+        onChildFailure: onChildFailure === StoredPolicy.run ? 'run' : 'fail',
+        children: flows.children(row).length,
+        unfinishedChildren: flows.unfinishedChildren(row)
+      },
+      ...outcome !== undefined && { outcome, resultDropped: isResultDropped(rows, row) }
+    }
   }
 
   #countsOf (tube: Tube<Claim>, ages: number, isAlone: boolean, dateMs: number): TubeCounts {
@@ -240,10 +271,4 @@ function firstByName<T extends { readonly name: string }> (tubes: readonly T[], 
     last = first.at(-1)
   }
   return cut(first)
-}
-
-function stateOf (state: number, isLater: boolean): JobState {
-  if (state === RowState.reserved) return 'reserved'
-  if (state === RowState.buried) return 'buried'
-  return isLater ? 'delayed' : 'ready'
 }

@@ -11,8 +11,11 @@ import type { Columns } from '../../pending/entries.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { putBytesMax } from './job-entries.ts'
+import { type JobNumbers, numberJobs, scopedKey } from './job-numbers.ts'
 import type { JobParts } from './job-parts.ts'
+import { optionalColumnsOf } from './job-rows.ts'
 import type { NewJob, PauseTube, PutJobs, SetLimits } from './messages.ts'
+import type { Results } from './results.ts'
 
 /** The due time that is stored for a job without a delay. It is 0, so that setting the clock back cannot delay it. */
 export const atOnce = 0
@@ -20,9 +23,6 @@ export const atOnce = 0
 const entryBytes = 64
 const nothing: readonly never[] = []
 const noBody = new Uint8Array(0)
-
-/** Combines a tube and an idempotency key, which is unique only within its tube. */
-const scopedKey = (tube: string, idempotencyKey: string): string => `${tube.length} ${tube}${idempotencyKey}`
 
 type Setting = Pick<Columns, 'state' | 'due' | 'optional'>
 
@@ -47,6 +47,7 @@ export interface NewJobsOptions extends JobParts {
   /** The partition's state on every replica. `highestJob` is the highest job id ever assigned. */
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
   readonly limits: () => { readonly pendingRowsMax: number }
+  readonly results: Results
   readonly respond: (put: Put, out: Outbox) => void
   readonly reject: (request: PutJobs, errorCode: number, out: Outbox) => void
 }
@@ -78,7 +79,7 @@ export class NewJobs {
    * @param jobs      the request's jobs, or copies of them
    */
   put (request: PutJobs, hasSpace: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
-    const { replica, store, entries, bodies, confirm, state, respond, reject } = this.#options
+    const { replica, store, entries, confirm, state, respond, reject } = this.#options
     const { rows } = store()
     const bytes = jobs.reduce((sum, { body }) => sum + body.length, 0)
     if (bytes > putBytesMax) return reject(request, ErrorCode.MESSAGE_TOO_LARGE, out)
@@ -91,10 +92,10 @@ export class NewJobs {
     // A request whose jobs all exist already writes nothing, so it is not rejected.
     if (
       problem !== ErrorCode.NONE &&
-      !jobs.every(({ tube, ownId }) => ownId !== '' && rows.jobs!.findByKey(tube, ownId) !== -1)
+      !jobs.every(job => job.parent !== undefined || this.#exists(job))
     ) return reject(request, problem, out)
     const allBytes = jobs.reduce((sum, { tube, ownId }) => sum + entryBytes + tube.length + ownId.length, bytes)
-    const waiting = this.#waitingFor(jobs)
+    const waiting = this.#waitingFor(jobs, out)
     if (waiting !== undefined) {
       // The bodies are borrowed for this turn only, so they must be copied.
       const own = jobs.map(job => ({ ...job, body: job.body.slice() }))
@@ -105,48 +106,42 @@ export class NewJobs {
       })
     }
     if (entries.isFull(bytes)) this.flush(dateMs, out)
-    const ids: number[] = []
-    let known: number[] | undefined
-    let own: Map<string, number> | undefined
-    for (const [index, { tube, priority, delayMs, ttrMs, ownId, body }] of jobs.entries()) {
-      if (ownId !== '') {
-        const row = rows.jobs!.findByKey(tube, ownId)
-        const key = scopedKey(tube, ownId)
-        const found = row === -1 ? own?.get(key) : rows.id(row)
-        if (found !== undefined) {
-          ;(known ??= []).push(index)
-          ids.push(found)
-          continue
-        }
-        ;(own ??= new Map()).set(key, state.highestJob + 1)
-        this.#waiting.set(key, [])
-      }
-      const id = ++state.highestJob
-      entries.put(
-        id,
-        {
-          due: delayMs > 0 ? dateMs + delayMs : atOnce,
-          state: RowState.job,
-          priority,
-          attempts: 0,
-          token: 0,
-          idempotencyKey: ownId,
-          ttrMs,
-          tube
-        },
-        body,
-        dateMs
-      )
-      bodies.keep(id, body)
-      ids.push(id)
-    }
-    const newJobs = ids.length - (known?.length ?? 0)
-    const keys = own === undefined ? nothing : [...own.keys()]
-    const put = { request, ids, known: known ?? nothing, newJobs, newTubes, bytes: allBytes, keys, end: 0 }
+    const numbers = numberJobs(jobs, rows, state.highestJob)
+    const { ids, known, keys } = numbers
+    const newJobs = this.#write(jobs, numbers, dateMs)
+    for (const key of keys) this.#waiting.set(key, [])
+    const put = { request, ids, known, newJobs, newTubes, bytes: allBytes, keys, end: 0 }
     if (newJobs === 0) return confirm(out, () => respond(put, out))
     this.#add(put, 1)
     this.#ofTurn.push(put)
     out.turnEnd()
+  }
+
+  /** Writes the entries of the new jobs into one batch, so that no flow is stored in part. Returns their number. */
+  #write (jobs: readonly NewJob[], { ids, roots }: JobNumbers, dateMs: number): number {
+    const { entries, bodies, state } = this.#options
+    const before = state.highestJob
+    for (let index = 0; index < jobs.length; index++) {
+      const id = ids[index]!
+      if (id <= state.highestJob) continue
+      const job = jobs[index]!
+      const { tube, priority, delayMs, ttrMs, ownId, body, parent } = job
+      const due = delayMs > 0 ? dateMs + delayMs : atOnce
+      const optional = optionalColumnsOf(job, parent === undefined ? 0 : ids[parent]!, roots?.[index] !== undefined)
+      state.highestJob = id
+      entries.put(
+        id,
+        { due, state: RowState.job, priority, attempts: 0, token: 0, idempotencyKey: ownId, ttrMs, tube, optional },
+        body,
+        dateMs
+      )
+      bodies.keep(id, body)
+    }
+    return state.highestJob - before
+  }
+
+  #exists ({ tube, ownId }: NewJob): boolean {
+    return ownId !== '' && this.#options.rows().jobs!.findByKey(tube, ownId) !== -1
   }
 
   /** Returns an upper bound: a new tube is counted again if its jobs are not adjacent in the request. */
@@ -161,10 +156,10 @@ export class NewJobs {
   }
 
   #limitError (jobs: readonly NewJob[], newTubes: number): number {
-    const { store, limits, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
+    const { store, limits, results, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
     const { rows } = store()
     const { tubeCount, idempotencyKeysBytes } = rows.jobs!
-    const isFull = rows.count + this.#count + jobs.length > limits().pendingRowsMax ||
+    const isFull = rows.count - results.expiringCount + this.#count + jobs.length > limits().pendingRowsMax ||
       (newTubes > 0 && tubeCount + this.#tubes + newTubes > tubesMax) ||
       (idempotencyKeysBytes >= idempotencyKeysBytesMax && jobs.some(({ ownId }) => ownId !== ''))
     if (isFull) return ErrorCode.POLICY_VIOLATION
@@ -189,8 +184,8 @@ export class NewJobs {
    * If a job with one of these idempotency keys has a log entry in flight, returns a function that registers a callback
    * for when that entry is applied. Otherwise returns undefined.
    */
-  #waitingFor (jobs: readonly NewJob[]): ((again: () => void) => void) | undefined {
-    const { busy, store } = this.#options
+  #waitingFor (jobs: readonly NewJob[], out: Outbox): ((again: () => void) => void) | undefined {
+    const { busy, store, results } = this.#options
     // Search from the end: once the last key is free, the earlier ones are free too.
     for (let i = jobs.length - 1; i >= 0; i--) {
       const { tube, ownId } = jobs[i]!
@@ -202,6 +197,11 @@ export class NewJobs {
         }
       }
       const row = store().rows.jobs!.findByKey(tube, ownId)
+      // An expired result gives up its key now, rather than at the next sweep.
+      if (row !== -1 && !busy.has(row) && results.isExpired(row)) {
+        results.remove(row)
+        out.turnEnd()
+      }
       if (busy.has(row)) return again => busy.wait(row, again)
     }
     return undefined

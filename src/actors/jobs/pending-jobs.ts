@@ -6,20 +6,19 @@ import type { PendingStatus } from '../../base/domain/pending-status.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { Pending, type PendingOptions } from '../pending/pending.ts'
 import type { PendingRetry } from '../pending/row-bodies.ts'
-import { type JobEvent, JobQueue, type JobQueueOptions } from './job-queue.ts'
+import { type JobEvent, JobQueue, type JobQueueOptions, type QueueCounts } from './job-queue.ts'
 import { isJobMessage, reject, type JobMessage } from './messages.ts'
-import type { JobCounts } from './tubes.ts'
 
 export class PendingJobs extends Pending {
   readonly #queue: JobQueue
 
   constructor (options: PendingOptions & JobQueueOptions) {
     super({ ...options, holdsJobs: true })
-    this.#queue = new JobQueue(options, this.busy)
+    this.#queue = new JobQueue(options, this.busy, () => this.space.isShortForClaims)
   }
 
   /** Undefined unless this replica is a leader that is ready. */
-  get counts (): JobCounts | undefined {
+  get counts (): QueueCounts | undefined {
     return this.isReady ? this.#queue.counts : undefined
   }
   get isIdle (): boolean {
@@ -45,6 +44,7 @@ export class PendingJobs extends Pending {
       case 'job-bodies-read':
       case 'claim-over':
       case 'rate-due':
+      case 'wait-over':
       case 'job-again':
         if (this.#isServing) this.#queue.received(event, out)
         break

@@ -4,12 +4,15 @@
  */
 import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
+import type { Cancellations } from './cancellations.ts'
 import type { Claim, Claims } from './claims.ts'
 import type { JobParts } from './job-parts.ts'
 import type { JobViews } from './job-views.ts'
 import type { LimitRows } from './limit-rows.ts'
 import type { Pauses } from './pauses.ts'
+import type { Results } from './results.ts'
 import type { Tube, Tubes } from './tubes.ts'
+import type { Waiters } from './waiters.ts'
 
 /** The maximum number of rows that a new leader places in one event loop turn. */
 const rowsPerTurn = 65_536
@@ -19,6 +22,9 @@ export interface PlacementOptions extends JobParts {
   readonly claims: Claims
   readonly views: JobViews
   readonly pauses: Pauses
+  readonly results: Results
+  readonly waiters: Waiters
+  readonly cancellations: Cancellations
   readonly limitRows: LimitRows
 }
 
@@ -27,6 +33,8 @@ export class Placement {
   /** The rows below this number have been placed. */
   #placedEnd = 0
   #isComplete = false
+  /** The outbox of the change that is being placed, for the other jobs that it affects. */
+  #out!: Outbox
 
   constructor (options: PlacementOptions) {
     this.#options = options
@@ -66,21 +74,33 @@ export class Placement {
 
   /** Places a row according to its state. Returns its tube if the row is an unfinished job. */
   place (row: number, out: Outbox): Tube<Claim> | undefined {
-    const { reservations, tubes, claims, pauses, dateMs, deadlineOf } = this.#options
+    const { reservations, progress, tubes, claims, pauses, results, cancellations, dateMs, deadlineOf } = this.#options
     const rows = this.#options.rows()
     const state = rows.state(row)
-    if (state !== RowState.reserved) reservations.end(row)
+    this.#out = out
+    if (state !== RowState.reserved) {
+      reservations.end(row)
+      progress.delete(row)
+    }
     switch (state) {
       case RowState.job: {
-        const tube = tubes().put(row, dateMs())!
+        const tube = this.#placeJob(row)
+        cancellations.placed(row)
         claims.markReady(tube, out)
         return tube
       }
       case RowState.reserved:
         reservations.set(row, rows.id(row), rows.jobs!.token(row), deadlineOf(row))
-        return tubes().put(row, dateMs())
-      case RowState.buried:
-        return tubes().put(row, dateMs())
+        return this.#placeJob(row)
+      case RowState.buried: {
+        const tube = this.#placeJob(row)
+        cancellations.placed(row)
+        return tube
+      }
+      case RowState.done:
+        this.#placeJob(row)
+        results.place(row)
+        return undefined
       case RowState.limits:
         this.#options.limitRows.place(row, !this.#isComplete, out)
         return undefined
@@ -88,26 +108,57 @@ export class Placement {
         tubes().put(row, dateMs())
         pauses.seen(rows.id(row))
         return undefined
-      default:
+      // No job queue has these rows.
+      case 0:
+      case RowState.waiting:
+      case RowState.prepared:
+      case RowState.inDoubt:
+      case RowState.open:
+      case RowState.held:
+      case RowState.signal:
+      case RowState.schedule:
         return undefined
+      default:
+        return state satisfies never
     }
+  }
+
+  #placeJob (row: number): Tube<Claim> {
+    const { flows, tubes, waiters, dateMs } = this.#options
+    flows().update(row)
+    waiters.placed(row)
+    return tubes().put(row, dateMs())
+  }
+
+  /** Places a job again whose row is unchanged, because its parent or a child has changed. */
+  refresh (row: number): void {
+    const { rows, busy, results } = this.#options
+    if (rows().state(row) === RowState.done) results.place(row)
+    else if (busy.has(row)) this.setAside(row)
+    else this.place(row, this.#out)
   }
 
   /** Takes a job with a log entry in flight out of its tube's heap, so that it is not picked until that is applied. */
   setAside (row: number): void {
-    this.#options.tubes().pick(row)
-    this.#options.busy.wait(row, (outcome, out) => {
-      if (outcome === undefined) this.place(row, out)
+    const { tubes, busy } = this.#options
+    tubes().pick(row)
+    busy.wait(row, (outcome, out) => {
+      if (outcome !== undefined) return
+      // An earlier waiter may have written the next entry.
+      if (busy.has(row)) this.setAside(row)
+      else this.place(row, out)
     })
   }
 
   /** Called when a row was removed. */
   ended (row: number, id: number, out: Outbox): void {
-    const { bodies, histories, reservations, claims } = this.#options
+    const { reservations, progress, claims, flows, results } = this.#options
     const tubes = this.#options.tubes()
-    bodies.forget(id)
-    histories.delete(id)
+    this.#out = out
     reservations.end(row)
+    progress.delete(row)
+    results.end(row)
+    flows().end(row)
     const tube = tubes.end(row)
     if (tube === undefined) return this.#options.limitRows.ended(id, out)
     if (tube.pause === row) {
@@ -128,11 +179,17 @@ export class Placement {
 
   /** Called when the store has moved a row to another number. `from` is now free. */
   moved (from: number, to: number): void {
-    if (this.#isComplete) this.#options.tubes().move(from, to)
+    if (!this.#isComplete) return
+    const { tubes, flows, results } = this.#options
+    tubes().move(from, to)
+    flows().move(from, to)
+    results.move(from, to)
   }
 
   /** Called when the store uses fewer row numbers than before. */
   shrunk (): void {
-    if (this.#isComplete) this.#options.tubes().resize()
+    if (!this.#isComplete) return
+    this.#options.tubes().resize()
+    this.#options.results.shrink()
   }
 }

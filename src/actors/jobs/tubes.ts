@@ -6,6 +6,8 @@
  *   delayed   by due time               ready when due
  *   buried    by time of burial         kicked by a client
  *   blocked   by due time, then id      placed again when its children have finished
+ *   failed    by due time, then id      placed again when its buried descendants are kicked
+ *   done      by expiry                 removed, see results.ts
  * ```
  * {@link Tubes.put} places a job according to its row. A job with an entry in flight is in no heap, so it cannot be
  * picked. A job is *running* from when a claim takes it until the end of its reservation is committed. Limits count
@@ -18,7 +20,7 @@ import type { JobTable } from '../../pending/job-table.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
 import { Keys, type KeysOptions, RowKeys } from './keys.ts'
 import type { Limiter } from './limiter.ts'
-import type { TubeCounts } from './messages.ts'
+import type { JobState, TubeCounts } from './messages.ts'
 
 /** Jobs with a smaller priority count as urgent, as in beanstalkd. */
 const urgentBelow = 1024
@@ -27,24 +29,34 @@ const duePerTurn = 8192
 const sizeMin = 64
 
 /** The status of a job in its tube. 0 means that the job is not in a tube yet. */
-const JobStatus = { pause: 1, ready: 2, urgent: 3, delayed: 4, buried: 5, blocked: 6, reserved: 7 } as const
+const JobStatus = {
+  pause: 1,
+  ready: 2,
+  urgent: 3,
+  delayed: 4,
+  buried: 5,
+  blocked: 6,
+  failed: 7,
+  done: 8,
+  reserved: 9
+} as const
 /** A flag that is added to a job's status while the job is out of its heap, because a change to it is in flight. */
-const picked = 8
+const picked = 16
 /** A further flag, if that change is the job's reservation. */
-const taken = 16
+const taken = 32
 
 /** Whether a status is `ready` or `urgent`, with or without flags. */
 const isReady = (status: number): boolean => status % picked === JobStatus.ready || status % picked === JobStatus.urgent
 
 /** `ready` includes the `urgent` jobs. */
-export type JobCounts = Readonly<Record<'urgent' | 'ready' | 'delayed' | 'buried' | 'blocked' | 'reserved', number>>
+export type JobCounts = Readonly<Record<JobState | 'urgent', number>>
 
 /** A count for each {@link JobStatus}. A plain array, as a typed one costs three times the memory. */
-const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0, 0]
+const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0]
 
 function countsOf (byStatus: readonly number[]): JobCounts {
-  const [, , plain = 0, urgent = 0, delayed = 0, buried = 0, blocked = 0, reserved = 0] = byStatus
-  return { urgent, ready: plain + urgent, delayed, buried, blocked, reserved }
+  const [, , plain = 0, urgent = 0, delayed = 0, buried = 0, blocked = 0, failed = 0, done = 0, reserved = 0] = byStatus
+  return { urgent, ready: plain + urgent, delayed, buried, blocked, failed, done, reserved }
 }
 
 export class Tube<Waiter> implements HeapItem {
@@ -58,6 +70,8 @@ export class Tube<Waiter> implements HeapItem {
   readonly delayed: IndexHeap
   readonly buried: IndexHeap
   readonly blocked: IndexHeap
+  readonly failed: IndexHeap
+  readonly done: IndexHeap
   /** The tube's job counts by {@link JobStatus}, including picked jobs. */
   readonly #counts = noCounts()
   /** Set from the tube's first job with a key on, and then the same as {@link ready}. */
@@ -86,6 +100,8 @@ export class Tube<Waiter> implements HeapItem {
     this.delayed = heap('due')
     this.buried = heap('due')
     this.blocked = heap('due')
+    this.failed = heap('due')
+    this.done = heap('due')
   }
 
   count (status: number, change: number): void {
@@ -151,12 +167,12 @@ export class Tube<Waiter> implements HeapItem {
 }
 
 export interface TubesOptions {
-  /** Whether a job that is neither reserved nor buried must be held back. Put the job again when this changes. */
-  readonly isBlocked?: (row: number) => boolean
+  /** The state in which a flow holds back a job that is not reserved or buried. Put the job again when it changes. */
+  readonly heldAs?: (row: number) => 'blocked' | 'failed' | undefined
 }
 
 export class Tubes<Waiter> {
-  readonly #isBlocked: TubesOptions['isBlocked']
+  readonly #heldAs: TubesOptions['heldAs']
   readonly #rows: Rows
   readonly #jobs: JobTable
   readonly #places = new Places()
@@ -175,8 +191,8 @@ export class Tubes<Waiter> {
   readonly #byPriority: IndexOrder
   readonly #byDue: IndexOrder
 
-  constructor (rows: Rows, { isBlocked }: TubesOptions = {}) {
-    this.#isBlocked = isBlocked
+  constructor (rows: Rows, { heldAs }: TubesOptions = {}) {
+    this.#heldAs = heldAs
     this.#rows = rows
     const jobs = this.#jobs = rows.jobs!
     this.#byPriority = (a, b) => {
@@ -246,7 +262,7 @@ export class Tubes<Waiter> {
 
   /** Whether an unreserved job may be reserved by its id. A pause does not prevent that, as in beanstalkd. */
   canTake (row: number): boolean {
-    return !this.isBlocked(row) && this.#tube(row).limitOn(row) === undefined
+    return this.#heldAs?.(row) === undefined && this.#tube(row).limitOn(row) === undefined
   }
 
   /** Picks a job for a claim. It counts against the tube's limits from now on. */
@@ -271,24 +287,17 @@ export class Tubes<Waiter> {
     return (this.#statuses[row] ?? 0) === 0
   }
 
-  /**
-   * Places a job according to the state in its row, and returns its tube. A row that is neither an unfinished job nor a
-   * pause belongs to no tube, and leaves the one that it was in.
-   */
-  put (row: number, dateMs: number): Tube<Waiter> | undefined {
+  /** Places a job or a pause according to the state in its row, and returns its tube. */
+  put (row: number, dateMs: number): Tube<Waiter> {
     const wasReady = isReady(this.#statuses[row]!)
     const status = this.#statusOf(row, dateMs)
-    if (status === 0) {
-      const left = this.end(row)
-      if (left !== undefined) this.drop(left)
-      return undefined
-    }
     const tube = this.#uncount(row) ?? this.#enter(row)
     this.#statuses[row] = status
     if (isReady(status) && !wasReady) this.#readySince[row] = dateMs / 1000
     this.#count(tube, status, 1)
     this.#heapOf(tube, status)?.add(row)
     if (status === JobStatus.reserved) tube.countRunning(row, 1)
+    if (status === JobStatus.done) tube.keys?.leave(row)
     if (status === JobStatus.pause) tube.pause = row
     if (status === JobStatus.pause || status === JobStatus.delayed) this.time(tube)
     return tube
@@ -333,10 +342,10 @@ export class Tubes<Waiter> {
     return tube
   }
 
-  /** Whether the job is in a heap: it is ready, delayed, buried or blocked, and not picked. */
+  /** Whether the job is in a heap: it is neither reserved nor picked. */
   isInOrder (row: number): boolean {
     const status = this.#statuses[row] ?? 0
-    return status >= JobStatus.ready && status <= JobStatus.blocked
+    return status >= JobStatus.ready && status <= JobStatus.done
   }
 
   /** Updates the row number of a job for which {@link isInOrder} is true, or of a row that is in no tube. */
@@ -353,11 +362,6 @@ export class Tubes<Waiter> {
     let since = Infinity
     for (const row of ready.some(rowsMax)) since = Math.min(since, this.#readySince[row]!)
     return since === Infinity ? 0 : Math.max(0, dateMs - 1000 * since)
-  }
-
-  /** Whether the job is held back by {@link TubesOptions.isBlocked}. */
-  isBlocked (row: number): boolean {
-    return this.#statuses[row]! % picked === JobStatus.blocked
   }
 
   /** Whether the job is delayed or buried. */
@@ -412,23 +416,28 @@ export class Tubes<Waiter> {
     if (state === RowState.pause) return JobStatus.pause
     if (state === RowState.reserved) return JobStatus.reserved
     if (state === RowState.buried) return JobStatus.buried
-    if (state !== RowState.job) return 0
-    if (this.#isBlocked?.(row) === true) return JobStatus.blocked
+    if (state === RowState.done) return JobStatus.done
+    const held = this.#heldAs?.(row)
+    if (held !== undefined) return JobStatus[held]
     if (this.#rows.due(row) > dateMs) return JobStatus.delayed
     return this.#jobs.priority(row) < urgentBelow ? JobStatus.urgent : JobStatus.ready
   }
 
-  #heapOf ({ ready, delayed, buried, blocked }: Tube<Waiter>, status: number): IndexHeap | Keys | undefined {
+  #heapOf (tube: Tube<Waiter>, status: number): IndexHeap | Keys | undefined {
     switch (status) {
       case JobStatus.ready:
       case JobStatus.urgent:
-        return ready
+        return tube.ready
       case JobStatus.delayed:
-        return delayed
+        return tube.delayed
       case JobStatus.buried:
-        return buried
+        return tube.buried
       case JobStatus.blocked:
-        return blocked
+        return tube.blocked
+      case JobStatus.failed:
+        return tube.failed
+      case JobStatus.done:
+        return tube.done
       default:
         return undefined
     }

@@ -306,6 +306,13 @@ export const metrics = {
   jobsDelayed: gauge('jobs_delayed', 'Jobs waiting for their delay to end'),
   jobsReserved: gauge('jobs_reserved', 'Jobs reserved by workers'),
   jobsBuried: gauge('jobs_buried', 'Buried jobs waiting to be kicked'),
+  jobsBlocked: gauge('jobs_blocked', 'Jobs of flows that wait for their children'),
+  jobsFailed: gauge('jobs_failed', 'Jobs of flows that wait for a buried descendant to be kicked'),
+  jobsDone: gauge('jobs_done', 'Jobs that have ended and are kept for their results'),
+  jobsAwaited: gauge('jobs_awaited', 'Jobs whose results clients are waiting for'),
+  jobResultBytes: gauge('job_result_bytes', 'Size of the kept results of jobs'),
+  jobResultsDropped: counter('job_results_dropped_total', 'Jobs that completed with a result that could not be stored'),
+  jobResultsEvicted: counter('job_results_evicted_total', 'Results removed early because results exceed their budget'),
   jobListeners: gauge('job_listeners', 'Whether job queue clients can connect to this broker'),
   jobConnections: gauge('job_connections', 'Open connections of job queue clients'),
   jobConnectionsOpened: counter(

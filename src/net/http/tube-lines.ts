@@ -16,6 +16,9 @@ const tubeMetrics: readonly TubeMetric[] = [
   { name: 'delayed', help: 'Jobs that are not due yet', value: ({ delayed }) => delayed },
   { name: 'reserved', help: 'Jobs that a worker has reserved', value: ({ reserved }) => reserved },
   { name: 'buried', help: 'Buried jobs, which wait to be kicked', value: ({ buried }) => buried },
+  { name: 'blocked', help: 'Jobs that wait for their children', value: ({ blocked = 0 }) => blocked },
+  { name: 'failed', help: 'Jobs that wait for a buried descendant', value: ({ failed = 0 }) => failed },
+  { name: 'done', help: 'Jobs that are kept for their results', value: ({ done = 0 }) => done },
   {
     name: 'oldest_ready_seconds',
     help: 'How long the oldest ready job has waited for a worker',
