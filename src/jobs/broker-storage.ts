@@ -6,31 +6,30 @@ import { createHash } from 'node:crypto'
 import { clusterAt, type RingMQOptions } from '../client/cluster/cluster-options.ts'
 import type { Cluster, ClusterOptions } from '../client/cluster/cluster.ts'
 import { ClosedError } from '../client/errors/connection-error.ts'
-import { invalidArgument, RingMQError } from '../client/errors/error.ts'
-import type { ClaimedJob, JobClient, JobToFinish, SeenJob as JobSeen } from '../client/jobs/job-client.ts'
+import { RingMQError } from '../client/errors/error.ts'
+import type { Finished, JobClient, JobToFinish } from '../client/jobs/job-client.ts'
 import { sleep } from '../client/timers.ts'
+import { countsOf, seen, stored, storedChild, storedLimits, storedStatus, tubeOf } from './broker-jobs.ts'
+import type { ChildFailurePolicy, NewFlowJob, StoredChild, StoredLimits, StoredStatus } from './storage-features.ts'
 import type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from './storage.ts'
+import { TurnBatch } from './turn-batch.ts'
 
 /** Options of `new BrokerStorage()`, which are the same as those of `new RingMQ()`. */
 export type BrokerStorageOptions = RingMQOptions
-
-interface Finishing {
-  readonly job: JobToFinish
-  readonly resolve: (isDone: boolean) => void
-  readonly reject: (error: unknown) => void
-}
 
 interface CallOptions {
   /** The error codes that mean that the queue is full. */
   readonly full?: ReadonlySet<string>
   /** Whether the call waits for jobs, in which case `close()` does not wait for it. */
   readonly waits?: boolean
+  /** Whether it is the first call, which needs no feature but the job queue itself. */
+  readonly opens?: boolean
 }
 
-const topicBytesMax = 200
 /** Limits the total size of the bodies in one request. */
 const putBytesMax = 16 * 2 ** 20
-const finishingMax = 1000
+/** The most reservations whose progress is remembered. The oldest go first, as a program may never finish them. */
+const progressJobsMax = 10_000
 /** How long `close()` waits for calls in flight. */
 const closeMsMax = 1000
 
@@ -41,9 +40,12 @@ export class BrokerStorage implements JobStorage {
   readonly #options: ClusterOptions
   #cluster: Cluster | undefined
   #jobs: JobClient | undefined
-  /** Jobs to be finished by the next request. */
-  #finishing: Finishing[] = []
-  /** Calls in flight, except claims that wait. */
+  readonly #finishes = new TurnBatch((jobs: JobToFinish[]) => this.#client(client => client.finish(jobs)))
+  readonly #statuses = new TurnBatch((ids: number[]) => this.#read(client => client.statuses(ids)))
+  readonly #children = new TurnBatch((ids: number[]) => this.#read(client => client.children(ids)))
+  /** The latest progress of each reserved job, by its id. */
+  readonly #progress = new Map<number, { readonly token: number, readonly value: Buffer }>()
+  /** Calls in flight, except those that wait. */
   readonly #calls = new Set<Promise<unknown>>()
   #closing: Promise<void> | undefined
   /** Counts the calls of `close()`, so that `open()` notices one. */
@@ -68,7 +70,7 @@ export class BrokerStorage implements JobStorage {
     this.#jobs = new JobClient(this.#cluster)
     try {
       // The first request makes the brokers create the job queue if it does not exist.
-      await this.#request(async client => await client.reach())
+      await this.#request(async client => await client.reach(), { opens: true })
     } catch (error) {
       await this.close()
       throw error
@@ -79,7 +81,8 @@ export class BrokerStorage implements JobStorage {
   async close (): Promise<void> {
     this.#closes++
     const cluster = this.#cluster
-    this.#sendFinishing()
+    this.#flush()
+    this.#progress.clear()
     this.#jobs = this.#cluster = undefined
     if (cluster !== undefined) this.#closing = this.#drain().then(() => cluster.close())
     await this.#closing
@@ -119,11 +122,28 @@ export class BrokerStorage implements JobStorage {
   }
 
   async finish ({ id, topic }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
-    return await this.#finish({ id, token: token === undefined ? 0 : numberOf(token), ...outcome }, topic)
+    const number = token === undefined ? 0 : numberOf(token)
+    if (this.#progress.get(id)?.token === number) this.#progress.delete(id)
+    if (outcome.to !== 'deleted') return await this.#finish({ id, token: number, ...outcome }, topic)
+    const { result: value, isResultDropped: resultDropped } = outcome
+    return await this.#finish({ id, token: number, to: 'deleted', value, resultDropped }, topic)
   }
 
-  async extend ({ id, topic }: JobKey, token: string): Promise<boolean> {
-    return await this.#finish({ id, token: numberOf(token), to: 'extended' }, topic)
+  /** Each call repeats the latest progress, because a new leader of the brokers does not have it. */
+  async extend ({ id, topic }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
+    const number = numberOf(token)
+    if (progress !== undefined) {
+      this.#progress.set(id, { token: number, value: progress })
+      if (this.#progress.size > progressJobsMax) this.#progress.delete(this.#progress.keys().next().value!)
+    }
+    const latest = this.#progress.get(id)
+    const value = latest?.token === number ? latest.value : undefined
+    try {
+      return await this.#finish({ id, token: number, to: 'extended', value }, topic)
+    } catch (error) {
+      if (isUnsupported(error)) this.#progress.delete(id)
+      throw error
+    }
   }
 
   async sweep (): Promise<number> {
@@ -132,73 +152,91 @@ export class BrokerStorage implements JobStorage {
 
   async find (id: number): Promise<SeenJob | undefined> {
     const job = await this.#request(async client => await client.find(id))
-    return job === undefined ? undefined : seen(job)
+    return job && seen(job)[0]
   }
 
   async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
-    return (await this.#request(async client => await client.first(tubeOf(topic), state, count))).map(seen)
+    return (await this.#request(async client => await client.first(tubeOf(topic), state, count))).flatMap(seen)
   }
 
   async counts (topic?: string): Promise<Map<string, JobCounts>> {
     const tubes = await this.#request(async client =>
       await client.tubes(topic === undefined ? undefined : tubeOf(topic))
     )
-    const counts = tubes.map(({ name, delayed, ready, reserved, buried }) =>
-      [name, { delayed, ready, reserved, buried }] as const
-    )
+    const counts = tubes.map(tube => [tube.name, countsOf(tube)] as const)
     // Omit empty tubes, which exist only because a client uses or watches them.
     return new Map(counts.filter(([, counts]) => Object.values(counts).some(count => count > 0)))
   }
 
-  /** Batches the jobs that are finished in one event loop turn into one request. */
+  async status (id: number, waiting?: AbortSignal): Promise<StoredStatus> {
+    if (waiting === undefined || waiting.aborted) return storedStatus(await this.#statuses.add(id))
+    const status = await this.#client(client => client.wait(id, waiting), { waits: true })
+    return status === undefined ? { state: 'pending' } : storedStatus(status)
+  }
+
+  async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
+    const put = jobs.map(({ topic, ...job }) => ({ ...job, tube: tubeOf(topic), onChildFailure }))
+    return (await this.#request(async client => await client.put(put), { full: fullErrors })).at(-1)!.id
+  }
+
+  async children (id: number): Promise<StoredChild[]> {
+    return (await this.#children.add(id)).map(storedChild)
+  }
+
+  async setLimits (topic: string, limits: StoredLimits): Promise<void> {
+    await this.#request(async client => await client.setLimits(tubeOf(topic), limits), { full: fullErrors })
+  }
+
+  async limits (topic: string): Promise<StoredLimits> {
+    const [tube] = await this.#request(async client => await client.tubes(tubeOf(topic)))
+    return tube?.limits == null ? {} : storedLimits(tube.limits)
+  }
+
   async #finish (job: JobToFinish, topic: string): Promise<boolean> {
-    const isDone = await new Promise<boolean>((resolve, reject) => {
-      this.#finishing.push({ job, resolve, reject })
-      if (this.#finishing.length === 1) setImmediate(() => this.#sendFinishing())
-      else if (this.#finishing.length === finishingMax) this.#sendFinishing()
-    })
+    let finished: Finished
+    try {
+      finished = await this.#finishes.add(job, job.value?.length)
+    } catch (error) {
+      // The progress of another job has failed the batch, because the brokers are too old for it.
+      if (!isUnsupported(error) || job.value !== undefined) throw error
+      finished = (await this.#client(async client => await client.finish([job])))[0]!
+    }
+    // A repeat counts as a failure: an earlier call had already ended the reservation.
+    const isDone = finished.isDone && !finished.isRepeated
     if (!isDone && this.#jobs !== undefined) await this.#client(async client => await client.checkRight(job, topic))
     return isDone
   }
 
-  #sendFinishing (): void {
-    if (this.#finishing.length === 0) return
-    const finishing = this.#finishing
-    this.#finishing = []
-    this.#client(async client => await client.finish(finishing.map(({ job }) => job))).then(
-      // A repeat counts as a failure: an earlier call had already ended the reservation.
-      done => {
-        for (const [index, { isDone, isRepeated }] of done.entries()) finishing[index]!.resolve(isDone && !isRepeated)
-      },
-      error => {
-        for (const { reject } of finishing) reject(error)
-      }
-    )
+  /** Sends the collected calls, so that calls take effect in order. */
+  #flush (): void {
+    this.#statuses.flush()
+    this.#children.flush()
+    this.#finishes.flush()
   }
 
   async #request<T> (request: (client: JobClient) => Promise<T>, options?: CallOptions): Promise<T> {
-    // Send the queued finishes first, so that calls take effect in order.
-    this.#sendFinishing()
+    this.#flush()
     return await this.#client(request, options)
   }
 
-  async #client<T> (request: (client: JobClient) => Promise<T>, { full, waits = false }: CallOptions = {}): Promise<T> {
+  /** A read sees the jobs that were finished before it. */
+  async #read<T> (request: (client: JobClient) => Promise<T>): Promise<T> {
+    this.#finishes.flush()
+    return await this.#client(request)
+  }
+
+  async #client<T> (request: (client: JobClient) => Promise<T>, options: CallOptions = {}): Promise<T> {
     if (this.#jobs === undefined) throw new ClosedError()
     const call = request(this.#jobs)
-    if (!waits) this.#calls.add(call)
+    if (options.waits !== true) this.#calls.add(call)
     try {
       return await call
     } catch (error) {
-      throw failure(error, full)
+      throw failure(error, options)
     } finally {
       this.#calls.delete(call)
     }
   }
-}
-
-function tubeOf (topic: string): string {
-  if (Buffer.byteLength(topic) <= topicBytesMax) return topic
-  throw invalidArgument('topic', topic, `with brokers at most ${topicBytesMax} bytes`)
 }
 
 /** Converts a token to the brokers' numeric form: 53 bits of a hash, which makes collisions negligible. */
@@ -207,25 +245,16 @@ function numberOf (token: string): number {
   return (digest.readUInt32BE(0) * 2 ** 21 + (digest.readUInt32BE(4) >>> 11)) || 1
 }
 
-const stored = ({ id, tube, body, priority, ttrMs, attempts, crashes }: ClaimedJob): StoredJob => ({
-  id,
-  topic: tube,
-  body: Buffer.from(body.buffer, body.byteOffset, body.length),
-  priority,
-  ttrMs,
-  attempts,
-  crashes
-})
-
-const seen = (job: JobSeen): SeenJob => ({ ...stored(job), state: job.state, remainingMs: job.remainingMs })
-
 /** The errors with which the leader rejects new jobs when it has no capacity for them. */
 const fullErrors: ReadonlySet<string> = new Set(['POLICY_VIOLATION', 'KAFKA_STORAGE_ERROR'])
 const ownErrors: ReadonlySet<string> = new Set(['INVALID_ARGUMENT', 'TOO_MANY_WAITING', 'CLOSED'])
 
-function failure (error: unknown, full?: ReadonlySet<string>): unknown {
+const isUnsupported = (error: unknown): boolean => error instanceof RingMQError && error.code === 'NOT_SUPPORTED'
+
+function failure (error: unknown, { full, opens = false }: CallOptions): unknown {
   if (!(error instanceof RingMQError) || ownErrors.has(error.code)) return error
   const { code, message, canRetry } = error
+  if (code === 'UNSUPPORTED_VERSION' && !opens) return new RingMQError('NOT_SUPPORTED', message, { cause: error })
   if (full?.has(code) === true) {
     return new RingMQError('QUEUE_FULL', `the brokers accept no more jobs: ${message}`, {
       canRetry: true,

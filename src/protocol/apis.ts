@@ -51,11 +51,14 @@ import { halfState } from './apis/half-state.ts'
 import { heartbeat } from './apis/heartbeat.ts'
 import { incrementalAlterConfigs } from './apis/incremental-alter-configs.ts'
 import { initProducerId } from './apis/init-producer-id.ts'
+import { jobChildren } from './apis/job-children.ts'
 import { jobFind } from './apis/job-find.ts'
 import { jobFinish } from './apis/job-finish.ts'
+import { jobLimits } from './apis/job-limits.ts'
 import { jobPut } from './apis/job-put.ts'
 import { jobReserve } from './apis/job-reserve.ts'
 import { jobTubes } from './apis/job-tubes.ts'
+import { jobWait } from './apis/job-wait.ts'
 import { joinGroup } from './apis/join-group.ts'
 import { leaveGroup } from './apis/leave-group.ts'
 import { listAudit } from './apis/list-audit.ts'
@@ -155,6 +158,9 @@ export const apis = {
   jobFinish,
   jobFind,
   jobTubes,
+  jobWait,
+  jobLimits,
+  jobChildren,
   describeHistory,
   describeAlerts,
   alterSilence,

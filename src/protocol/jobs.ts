@@ -1,8 +1,25 @@
-/** The fields that the job APIs share. */
-import { int16, int32, int64, string } from './schema.ts'
+/** The fields and codes that the job APIs share. */
+import { schedulesLevel } from '../base/versions.ts'
+import { bool, byteString, int16, int32, int64, int8, string } from './schema.ts'
 
 /** Brokers cut the text of a worker's error to this many bytes. */
 export const jobErrorBytesMax = 256
+/** The most jobs or ids in one list of a request. */
+export const requestJobsMax = 10_000
+
+/** The code of each of these names is its index. */
+export const jobStates = ['ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done'] as const
+export const jobOutcomes = [undefined, 'completed', 'failed', 'cancelled'] as const
+export const childFailurePolicies = [undefined, 'fail', 'run'] as const
+export const finishActions = ['deleted', 'ready', 'buried', 'extended'] as const
+export const tubeHolds = [undefined, 'pause', 'concurrency', 'rate', 'keyConcurrency'] as const
+
+/** Explains why a cluster at this feature level rejects a request, or returns undefined if it does not. */
+export function jobLevelProblem (featureLevel: number): string | undefined {
+  if (featureLevel >= schedulesLevel) return undefined
+  return `results, progress, keys, flows and limits of jobs need feature level ${schedulesLevel}, and the cluster is ` +
+    `at ${featureLevel}; upgrade all brokers`
+}
 
 export const jobsError = {
   throttleTimeMs: int32().or(0),
@@ -18,5 +35,36 @@ export const reservedJob = {
   /** The number of reservations of the job, including this one. */
   attempts: int32(),
   /** The number of attempts that ended by a TTR timeout or a lost worker. They are counted from feature level 8 on. */
-  crashes: int32().tagged(0)
+  crashes: int32().tagged(0),
+  /** The tenant that the job belongs to, or empty. */
+  key: string().tagged(2),
+  /** Whether the broker would store the job's result. */
+  keepsResult: bool().tagged(3)
+}
+
+export const jobStatus = {
+  id: int64(),
+  /** As in `jobFind`, or -1 for a job that does not exist or that the client may not read. */
+  state: int8(),
+  tube: string(),
+  /** How a done job has ended. 0: it has not, 1: completed, 2: failed, 3: cancelled. */
+  outcome: int8().or(0),
+  result: byteString().nullable(),
+  /** Whether the job had a result that could not be stored. */
+  resultDropped: bool().tagged(0),
+  progress: byteString().nullable().tagged(1),
+  lastError: string().tagged(2)
+}
+
+/** The limits of a tube, for all workers together. 0 means unlimited. */
+export const tubeLimits = {
+  /** The maximum number of reserved jobs in the tube, and of those with the same key. */
+  concurrency: int32().or(0),
+  keyConcurrency: int32().or(0),
+  /** At most `rate` jobs are reserved in `perMs`, and `burst` at once. A `burst` of 0 equals `rate`. */
+  rate: int32().or(0),
+  perMs: int32().or(0),
+  burst: int32().or(0),
+  /** A job that loses its worker or exceeds its time to run is buried once it has had this many attempts. */
+  attemptsMax: int32().or(0)
 }

@@ -19,6 +19,9 @@ export type JobOutcome = 'completed' | 'failed' | 'cancelled'
 /** What a buried child does to its parent: `fail` holds it back until the child is kicked, and `run` lets it run. */
 export type OnChildFailure = 'fail' | 'run'
 
+/** The state as clients see it that know nothing of flows. They do not see done jobs at all. */
+export const earlierState = (state: JobState): JobState => state === 'blocked' || state === 'failed' ? 'delayed' : state
+
 /** The longest time to run (TTR) that a job may have. The limit is the same as beanstalkd's. */
 export const ttrMsMax = 1000 * (2 ** 32 - 1)
 /** The longest idempotency key that a log entry can hold, in bytes of UTF-8. */

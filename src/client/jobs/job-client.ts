@@ -6,26 +6,39 @@
 import { systemClock } from '../../base/clock.ts'
 import { Operation, ResourceType, tubeResource } from '../../base/domain/acl.ts'
 import { ErrorCode, errorName } from '../../base/domain/error-code.ts'
+import { hasOptions, type JobOptions } from '../../base/domain/job-options.ts'
 import { securityLevel } from '../../base/versions.ts'
-import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import type { RequestOf, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { explainAccess } from '../../protocol/apis/explain-access.ts'
+import { jobChildren } from '../../protocol/apis/job-children.ts'
 import { jobFind } from '../../protocol/apis/job-find.ts'
 import { jobFinish } from '../../protocol/apis/job-finish.ts'
+import { jobLimits } from '../../protocol/apis/job-limits.ts'
 import { jobPut } from '../../protocol/apis/job-put.ts'
 import { jobReserve } from '../../protocol/apis/job-reserve.ts'
 import { jobTubes } from '../../protocol/apis/job-tubes.ts'
+import { jobWait } from '../../protocol/apis/job-wait.ts'
+import {
+  childFailurePolicies,
+  finishActions,
+  jobOutcomes,
+  jobStates,
+  requestJobsMax,
+  tubeHolds
+} from '../../protocol/jobs.ts'
 import { BrokerError, brokerError, check } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
-import { retrying, startDeadline } from '../deadlines.ts'
-import { RingMQError } from '../errors/error.ts'
-import { JobLeader, jobsFeature } from './job-leader.ts'
+import { startDeadline } from '../deadlines.ts'
+import { JobRequests } from './job-requests.ts'
+import { type JobOutcome, type JobState, type JobStatus, statusOf } from './job-status.ts'
 import { JobWaits } from './job-waits.ts'
+import { JobWatcher } from './job-watcher.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 
-export type JobState = 'ready' | 'delayed' | 'reserved' | 'buried'
+export type { JobState }
 
-export interface NewJob {
+export interface NewJob extends JobOptions {
   /** The name of the tube, up to 200 bytes. */
   readonly tube: string
   readonly body: Uint8Array
@@ -50,14 +63,28 @@ export interface ClaimedJob {
    * feature level 8.
    */
   readonly crashes: number
+  /** The tenant that the job belongs to, or ''. */
+  readonly key: string
+  /** Whether the broker would store a result. */
+  readonly keepsResult: boolean
   readonly body: Uint8Array
 }
 
-export interface SeenJob extends Omit<ResponseToRead<typeof jobFind>['jobs'][number], 'state'> {
+export interface SeenJob
+  extends Omit<ResponseToRead<typeof jobFind>['jobs'][number], 'state' | 'outcome' | 'onChildFailure'>
+{
   readonly state: JobState
+  readonly outcome: JobOutcome | undefined
+  /** Undefined if the job is in no flow. */
+  readonly onChildFailure: JobOptions['onChildFailure']
 }
 
-export type TubeCounts = ResponseToRead<typeof jobTubes>['tubes'][number]
+export type TubeLimits = Omit<RequestOf<typeof jobLimits>, 'tube'>
+
+export interface TubeCounts extends Omit<ResponseToRead<typeof jobTubes>['tubes'][number], 'heldBy'> {
+  /** Why the tube's ready jobs are not handed out. */
+  readonly heldBy: typeof tubeHolds[number]
+}
 
 export interface ReserveJobs {
   /** The maximum number of jobs to reserve: 1 by default, at most 1,000. */
@@ -86,65 +113,64 @@ export interface JobToFinish {
   readonly postpone?: boolean | undefined
   /** Why the job is released or buried. */
   readonly error?: string | undefined
+  /** The result of a job that is `deleted` with its token, or the progress of one that is `extended`. */
+  readonly value?: Uint8Array | undefined
+  /** Whether the job has a result that cannot be sent. */
+  readonly resultDropped?: boolean | undefined
 }
 
-const states: readonly JobState[] = ['ready', 'delayed', 'reserved', 'buried']
-const outcomes: ReadonlyArray<JobToFinish['to']> = ['deleted', 'ready', 'buried', 'extended']
+export interface Finished {
+  /** False if nothing has changed, because the job is gone or another worker holds it. */
+  readonly isDone: boolean
+  /** True if an earlier call had already made the change with this token. */
+  readonly isRepeated: boolean
+}
+
 const tubesMax = 100_000
 const securityFeature = { name: 'ACLs', level: securityLevel }
 /** How long an aborted reserve still waits for the leader's response, which may contain jobs. */
 const abortMsMax = 2000
-/** The errors that guarantee that the request had no effect. */
-const rejectionCodes: ReadonlySet<string> = new Set([
-  ErrorCode.NOT_LEADER_OR_FOLLOWER,
-  ErrorCode.LEADER_NOT_AVAILABLE,
-  ErrorCode.NOT_ENOUGH_REPLICAS,
-  ErrorCode.THROTTLING_QUOTA_EXCEEDED,
-  ErrorCode.KAFKA_STORAGE_ERROR
-].map(errorName))
-const unknownOutcome = 'the job queue changed its leader or did not commit in time; the request may have taken effect'
-/** A request can name several tubes, so the message of a denial ends with the one that is the reason. */
-const deniedTube = new RegExp(`${tubeResource('')}(.*)$`, 's')
-
-type JobApi = typeof jobPut | typeof jobReserve | typeof jobFinish | typeof jobFind | typeof jobTubes
-
-interface RequestOptions<A extends JobApi> {
-  /** The right on the tubes that the request needs, for the message of a denial; Read by default. */
-  readonly right?: string
-  /** Whether to retry even if the request may have taken effect; true by default. */
-  readonly canRepeat?: boolean
-  /**
-   * Provides the connection for a long poll. Such a request is not abandoned at the call's deadline, because its
-   * response may contain jobs.
-   */
-  readonly connect?: (node: number) => Promise<Connection>
-  /** Processes the response, and throws if part of the request must be retried. */
-  readonly take?: (response: ResponseToRead<A>) => void
-}
 
 export class JobClient {
   readonly #cluster: Cluster
   readonly #waits: JobWaits
-  readonly #leader: JobLeader
+  readonly #requests: JobRequests
+  #watcher: JobWatcher | undefined
 
   constructor (cluster: Cluster) {
     this.#cluster = cluster
     this.#waits = new JobWaits(cluster)
-    this.#leader = new JobLeader(cluster)
+    this.#requests = new JobRequests(cluster)
   }
 
   /**
-   * Adds jobs atomically.
-   * @returns their ids in the same order, with `isNew` false for jobs that already existed
+   * Adds jobs and flows atomically.
+   * @returns their ids in the same order, with `isNew` false for jobs that already existed. The descendants of such a
+   *   job are not stored, and have the id 0
    */
   async put (jobs: readonly NewJob[]): Promise<Array<{ id: number, isNew: boolean }>> {
-    const request = { jobs: jobs.map(({ uniqueId = '', ...job }) => ({ ...job, ownId: uniqueId })) }
-    const { ids, known } = await this.#request(jobPut, () => request, {
+    const request = {
+      jobs: jobs.map(({ tube, priority, delayMs, ttrMs, uniqueId, body, key, keepMs, parent, onChildFailure }) => ({
+        tube,
+        priority,
+        delayMs,
+        ttrMs,
+        ownId: uniqueId,
+        body,
+        key,
+        keepMs,
+        parent,
+        onChildFailure: childFailurePolicies.indexOf(onChildFailure)
+      }))
+    }
+    const { ids, known } = await this.#requests.send(jobPut, () => request, {
       right: 'Write',
-      canRepeat: request.jobs.every(({ ownId }) => ownId !== '')
+      needsLevel: jobs.some(hasOptions),
+      // The key of a flow's root covers its descendants.
+      canRepeat: jobs.every(({ uniqueId = '', parent }) => uniqueId !== '' || parent !== undefined)
     })
     const before = new Set(known)
-    return ids.map((id, index) => ({ id, isNew: !before.has(index) }))
+    return ids.map((id, index) => ({ id, isNew: id !== 0 && !before.has(index) }))
   }
 
   /**
@@ -156,7 +182,7 @@ export class JobClient {
     tubes: readonly string[],
     { limit = 1, token, waitMs = 0, signal }: ReserveJobs
   ): Promise<ClaimedJob[]> {
-    if (waitMs <= 0) return (await this.#request(jobReserve, () => ({ tubes, limit, token }))).jobs
+    if (waitMs <= 0) return (await this.#requests.send(jobReserve, () => ({ tubes, limit, token }))).jobs
     const endMs = systemClock.monotonicMs() + waitMs
     const leftMs = (): number => signal?.aborted === true ? 0 : Math.max(0, endMs - systemClock.monotonicMs())
     // Each poll is shorter than the response timeout, so that only a frozen broker causes a timeout.
@@ -182,7 +208,7 @@ export class JobClient {
       const options = { connect: async (node: number) => (connection = await connect(node)) }
       const wait = async (): Promise<ClaimedJob[]> => {
         for (;;) {
-          const { jobs } = await this.#request(jobReserve, request, options)
+          const { jobs } = await this.#requests.send(jobReserve, request, options)
           if (jobs.length > 0 || leftMs() === 0) return jobs
         }
       }
@@ -199,28 +225,25 @@ export class JobClient {
 
   /** Reserves a specific job. It returns undefined if the job does not exist or is already reserved. */
   async reserveOne (id: number, token: number): Promise<ClaimedJob | undefined> {
-    return (await this.#request(jobReserve, () => ({ id, token }))).jobs[0]
+    return (await this.#requests.send(jobReserve, () => ({ id, token }))).jobs[0]
   }
 
-  /**
-   * Deletes, releases, buries or extends jobs.
-   * @returns a result for each job. `isDone` is false if nothing changed because the job is gone or another worker
-   *   holds it. `isRepeated` is true if an earlier call had already made the change with this token
-   */
-  async finish (jobs: readonly JobToFinish[]): Promise<Array<{ isDone: boolean, isRepeated: boolean }>> {
-    const done: Array<{ isDone: boolean, isRepeated: boolean }> = []
+  /** Deletes, releases, buries or extends jobs. */
+  async finish (jobs: readonly JobToFinish[]): Promise<Finished[]> {
+    const done: Finished[] = []
     let open = [...jobs.keys()]
     let attempts = 0
-    await this.#request(jobFinish, () => {
+    await this.#requests.send(jobFinish, () => {
       // On a retry, `isRepeated` may refer to an earlier attempt of this call, so only the first attempt reports it.
       attempts++
       return {
         jobs: open.map(index => {
-          const { id, token, to, delayMs = 0, priority = -1, postpone, error } = jobs[index]!
-          return { id, token, to: outcomes.indexOf(to), delayMs, priority, postpone, error }
+          const { id, token, to, delayMs = 0, priority = -1, postpone, error, value, resultDropped } = jobs[index]!
+          return { id, token, to: finishActions.indexOf(to), delayMs, priority, postpone, error, value, resultDropped }
         })
       }
     }, {
+      needsLevel: jobs.some(({ value, resultDropped }) => value !== undefined || resultDropped === true),
       take: ({ jobs }) => {
         for (const [i, { errorCode, isDone, isRepeated }] of jobs.entries()) {
           if (errorCode === ErrorCode.NONE) done[open[i]!] = { isDone, isRepeated: isRepeated && attempts === 1 }
@@ -262,7 +285,7 @@ export class JobClient {
 
   /** Returns a job without reserving it. */
   async find (id: number): Promise<SeenJob | undefined> {
-    return (await this.#request(jobFind, () => ({ id, withBody: true }))).jobs.map(seen)[0]
+    return (await this.#requests.send(jobFind, () => ({ id, withBody: true, allStates: true }))).jobs.map(seen)[0]
   }
 
   /**
@@ -270,31 +293,75 @@ export class JobClient {
    * 1,000. If the jobs are large it returns fewer, but at least one if there is any.
    */
   async first (tube: string, state: JobState, limit: number): Promise<SeenJob[]> {
-    return (await this.#request(jobFind, () => ({ tube, state: states.indexOf(state), limit, withBody: true }))).jobs
-      .map(
-        seen
-      )
+    const request = { tube, state: jobStates.indexOf(state), limit, withBody: true, allStates: true }
+    const needsLevel = state === 'blocked' || state === 'failed' || state === 'done'
+    return (await this.#requests.send(jobFind, () => request, { needsLevel })).jobs.map(seen)
+  }
+
+  /** Returns the statuses of jobs, in the order of their ids here. */
+  async statuses (ids: readonly number[]): Promise<JobStatus[]> {
+    const found: JobStatus[] = []
+    while (found.length < ids.length) {
+      const request = { ids: ids.slice(found.length, found.length + requestJobsMax) }
+      for (const job of (await this.#requests.send(jobWait, () => request, { needsLevel: true })).jobs) {
+        found.push(statusOf(job))
+      }
+    }
+    return found
+  }
+
+  /**
+   * Waits until a job is no longer pending, through changes of the leader. It holds up no other call, and any number of
+   * waits share one connection.
+   * @returns undefined if the signal is aborted first
+   */
+  wait (id: number, signal: AbortSignal): Promise<JobStatus | undefined> {
+    return (this.#watcher ??= new JobWatcher(this.#cluster, this.#requests)).wait(id, signal)
+  }
+
+  /** Returns the children of a job by ascending id, from the first one after `after`, as many as fit a response. */
+  async childrenPage (parent: number, after: number, limit: number): Promise<{ jobs: JobStatus[], hasMore: boolean }> {
+    const request = { parents: [parent], after, limit }
+    const { jobs, hasMore } = await this.#requests.send(jobChildren, () => request, { needsLevel: true })
+    return { jobs: jobs.map(statusOf), hasMore }
+  }
+
+  /** Returns all children of each of these jobs, by ascending id. */
+  async children (parents: readonly number[]): Promise<JobStatus[][]> {
+    const found = parents.map((): JobStatus[] => [])
+    for (let first = 0; first < parents.length;) {
+      const request = { parents: parents.slice(first, first + requestJobsMax), after: found[first]!.at(-1)?.id ?? 0 }
+      const { jobs, counts, hasMore } = await this.#requests.send(jobChildren, () => request, { needsLevel: true })
+      let at = 0
+      for (const [index, count] of counts.entries()) {
+        found[first + index]!.push(...jobs.slice(at, at += count).map(statusOf))
+      }
+      first += hasMore ? counts.length - 1 : counts.length
+    }
+    return found
   }
 
   /** Returns the job counts of up to 100,000 tubes, or only those of the given tube if it exists. */
   async tubes (tube = ''): Promise<TubeCounts[]> {
-    return (await this.#request(jobTubes, () => ({ tube, limit: tubesMax }), { right: 'Describe' })).tubes
+    const { tubes } = await this.#requests.send(jobTubes, () => ({ tube, limit: tubesMax }), { right: 'Describe' })
+    return tubes.map(tube => ({ ...tube, heldBy: tubeHolds[tube.heldBy] }))
   }
 
   /** Resolves when the queue has a leader that responds. It needs no right on any tube. */
   async reach (): Promise<void> {
-    await this.#request(jobTubes, () => ({ limit: 1 }))
+    await this.#requests.send(jobTubes, () => ({ limit: 1 }))
   }
 
   /** Makes buried jobs ready, or delayed ones if none is buried. @returns the number of jobs kicked */
   async kick (tube: string, limit: number): Promise<number> {
-    return (await this.#request(jobTubes, () => ({ tube, kick: limit }), { right: 'Alter', canRepeat: false })).kicked
+    return (await this.#requests.send(jobTubes, () => ({ tube, kick: limit }), { right: 'Alter', canRepeat: false }))
+      .kicked
   }
 
   /** Stops handing out a tube's jobs for `pauseMs`; 0 ends a pause. @returns false if the tube does not exist */
   async pause (tube: string, pauseMs: number): Promise<boolean> {
     try {
-      await this.#request(jobTubes, () => ({ tube, pauseMs }), { right: 'Alter' })
+      await this.#requests.send(jobTubes, () => ({ tube, pauseMs }), { right: 'Alter' })
       return true
     } catch (error) {
       if (error instanceof BrokerError && error.code === errorName(ErrorCode.RESOURCE_NOT_FOUND)) return false
@@ -302,49 +369,15 @@ export class JobClient {
     }
   }
 
-  async #request<A extends JobApi> (
-    api: A,
-    request: () => RequestToWrite<A>,
-    { right = 'Read', canRepeat = true, connect, take }: RequestOptions<A> = {}
-  ): Promise<ResponseToRead<A>> {
-    const leader = this.#leader
-    let isSent = false
-    return await retrying(
-      this.#cluster.timeoutMs,
-      async inTime => {
-        isSent = false
-        const node = await inTime(leader.find())
-        try {
-          const connection = await inTime(leader.watch(node, connect?.(node) ?? this.#cluster.to(node)))
-          isSent = true
-          const inFlight = leader.watch(node, requestExtension(connection, api, request(), jobsFeature))
-          // Only a repeatable request that is not a long poll is abandoned at the deadline. An abandoned call fails
-          // with the error of its previous attempt, which may wrongly imply that nothing was done.
-          const response = await (canRepeat && connect === undefined ? inTime(inFlight) : inFlight)
-          const isUnknown = !canRepeat && response.errorCode === ErrorCode.REQUEST_TIMED_OUT
-          const { errorCode, errorMessage } = response
-          if (errorCode !== ErrorCode.NONE) {
-            const tube = deniedTube.exec(errorMessage ?? '')?.[1]
-            check(
-              errorCode,
-              errorMessage ?? (isUnknown ? unknownOutcome : null),
-              tube === undefined ? {} : { tube: [right, tube], user: this.#cluster.username }
-            )
-          }
-          take?.(response)
-          return response
-        } catch (error) {
-          leader.invalidate(node)
-          throw error
-        }
-      },
-      error =>
-        error instanceof RingMQError && error.canRetry && (canRepeat || !isSent || rejectionCodes.has(error.code))
-    )
+  /** Replaces all limits of a tube. Those that are left out or 0 no longer apply. */
+  async setLimits (tube: string, limits: Omit<RequestToWrite<typeof jobLimits>, 'tube'>): Promise<void> {
+    await this.#requests.send(jobLimits, () => ({ ...limits, tube }), { right: 'Alter', needsLevel: true })
   }
 }
 
-const seen = ({ state, ...job }: ResponseToRead<typeof jobFind>['jobs'][number]): SeenJob => ({
+const seen = (job: ResponseToRead<typeof jobFind>['jobs'][number]): SeenJob => ({
   ...job,
-  state: states[state]!
+  state: jobStates[job.state]!,
+  outcome: jobOutcomes[job.outcome],
+  onChildFailure: childFailurePolicies[job.onChildFailure]
 })

@@ -5,6 +5,11 @@ import type { SeenJob } from './job-client.ts'
 /** @param job  the job as it is now */
 export function whyUnchanged (id: number, job: SeenJob | undefined, token: number): string {
   if (job === undefined) return `there is no job ${id}`
+  if (job.state === 'done') {
+    return `job ${id} has already ${job.outcome === 'cancelled' ? 'been cancelled' : job.outcome}`
+  }
+  if (job.state === 'blocked') return `job ${id} waits for its children`
+  if (job.state === 'failed') return `job ${id} waits for a buried descendant, which must be kicked`
   if (job.state !== 'reserved') {
     return `job ${id} is ${job.state}${token === 0 ? '' : ', because its time to run expired'}`
   }

@@ -521,7 +521,8 @@ export class Client implements JobRequester {
     } else if (reply!.kind === 'jobs-claimed') {
       this.#claimed(part, open, (reply as JobsClaimed).jobs[0])
     } else if (name === 'delete' && !(reply as JobDone).isDone && open.reservation !== undefined) {
-      // The reservation had expired. beanstalkd still deletes the job, unless another client has reserved it.
+      // The reservation had expired. beanstalkd still deletes the job, unless another client has reserved it. The work
+      // is done, so this must not cancel the job's flow.
       open.reservation = undefined
       this.#send(part, {
         kind: 'finish-job',
@@ -529,7 +530,8 @@ export class Client implements JobRequester {
         token: 0,
         to: 'deleted',
         delayMs: 0,
-        priority: -1
+        priority: -1,
+        isLate: true
       }, 0)
     } else {
       if (name === 'touch' && (reply as JobDone).isDone) {

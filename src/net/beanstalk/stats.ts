@@ -1,5 +1,5 @@
 /** The YAML texts of beanstalkd's statistics. The keys and their order are part of the protocol. */
-import type { SeenJob, TubeCounts } from '../../actors/jobs/messages.ts'
+import { earlierState, type SeenJob, type TubeCounts } from '../../actors/jobs/messages.ts'
 
 const seconds = (ms: number): number => Math.floor(ms / 1000)
 
@@ -22,7 +22,7 @@ export const yamlTubes = (tubes: readonly string[]): string =>
 export const jobStats = (job: SeenJob, wallMs: number): string => yaml({
   id: job.id,
   tube: yamlName(job.tube),
-  state: job.state,
+  state: earlierState(job.state),
   pri: job.priority,
   age: Math.max(0, seconds(wallMs - job.createdMs)),
   delay: seconds(job.delayMs),
@@ -36,12 +36,15 @@ export const jobStats = (job: SeenJob, wallMs: number): string => yaml({
   kicks: job.kicks
 })
 
+/** beanstalkd has no flows, so a job that waits for its children counts as delayed. */
+const delayedIn = ({ delayed, blocked = 0, failed = 0 }: TubeCounts): number => delayed + blocked + failed
+
 export const tubeStats = (tube: TubeCounts): string => yaml({
   name: yamlName(tube.name),
   'current-jobs-urgent': tube.urgent,
   'current-jobs-ready': tube.ready,
   'current-jobs-reserved': tube.reserved,
-  'current-jobs-delayed': tube.delayed,
+  'current-jobs-delayed': delayedIn(tube),
   'current-jobs-buried': tube.buried,
   'total-jobs': tube.put,
   'current-using': tube.using,
@@ -89,7 +92,7 @@ export function serverStats (tubes: readonly TubeCounts[], stats: ProcessStats):
     'current-jobs-urgent': sum(tube => tube.urgent),
     'current-jobs-ready': sum(tube => tube.ready),
     'current-jobs-reserved': sum(tube => tube.reserved),
-    'current-jobs-delayed': sum(tube => tube.delayed),
+    'current-jobs-delayed': sum(delayedIn),
     'current-jobs-buried': sum(tube => tube.buried),
     ...Object.fromEntries(stats.commands.map(([name, count]) => [`cmd-${name}`, count])),
     'job-timeouts': sum(tube => tube.timeouts),

@@ -32,7 +32,7 @@ export function writeResponse (text: ResponseText, name: Command['name'], reply:
       break
     case 'job-found': {
       const [job] = (reply as JobFound).jobs
-      if (job === undefined) text.bytes(responses.notFound)
+      if (job === undefined || job.state === 'done') text.bytes(responses.notFound)
       else if (name === 'stats-job') text.bytes(Buffer.from(yamlResponse(jobStats(job, host.wallMs()))))
       else text.job(words.found, job.id, job.body)
       break

@@ -34,7 +34,15 @@ import {
 } from './requests/groups.ts'
 import { handleHalfCheck } from './requests/half-check.ts'
 import { handleHalfState } from './requests/halves.ts'
-import { handleJobFind, handleJobFinish, handleJobPut, handleJobReserve, handleJobTubes } from './requests/jobs.ts'
+import { handleJobChildren, handleJobWait } from './requests/job-statuses.ts'
+import {
+  handleJobFind,
+  handleJobFinish,
+  handleJobLimits,
+  handleJobPut,
+  handleJobReserve,
+  handleJobTubes
+} from './requests/jobs.ts'
 import { handleListTransactions } from './requests/list-transactions.ts'
 import { handleDescribeBroker } from './requests/describe-broker.ts'
 import { handleDescribeLogDirs } from './requests/log-dirs.ts'
@@ -154,6 +162,9 @@ export const routes: Routes = {
   jobFinish: handleJobFinish,
   jobFind: handleJobFind,
   jobTubes: handleJobTubes,
+  jobWait: handleJobWait,
+  jobLimits: handleJobLimits,
+  jobChildren: handleJobChildren,
   joinGroup: handleJoinGroup,
   syncGroup: handleSyncGroup,
   heartbeat: handleHeartbeat,

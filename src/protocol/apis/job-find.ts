@@ -12,11 +12,13 @@ export const jobFind = defineApi({
     /** The id of the job, or 0 to select by tube and state. */
     id: int64().or(0),
     tube: string().or(''),
-    /** 0: ready, 1: delayed, 2: reserved, 3: buried. */
+    /** 0: ready, 1: delayed, 2: reserved, 3: buried, 4: blocked, 5: failed, 6: done. */
     state: int8().or(0),
     withBody: bool().or(false),
     /** The maximum number of jobs when selecting by tube and state, at most 1,000. */
-    limit: int32().or(1)
+    limit: int32().or(1),
+    /** Whether the client knows the states above 3. If not, it sees blocked and failed as delayed, and no done jobs. */
+    allStates: bool().tagged(0)
   },
   response: {
     ...jobsError,
@@ -29,7 +31,7 @@ export const jobFind = defineApi({
       state: int8(),
       createdMs: int64(),
       delayMs: int64(),
-      /** The time until the job is due, or until its reservation expires. */
+      /** The time until the job is due, or until its reservation or its result expires. */
       remainingMs: int64(),
       /** The total number of reservations, including those before the job was last kicked. */
       reserves: int32(),
@@ -38,9 +40,21 @@ export const jobFind = defineApi({
       releases: int32(),
       buries: int32(),
       kicks: int32(),
+      /** For a done job, this is its result. */
       body: byteString(),
-      /** The last error that a worker has reported to the current leader. It is sent only with the body. */
-      lastError: string().or('').tagged(1)
+      /** Why the last attempt has failed. Like `progress`, it is sent only with the body. */
+      lastError: string().or('').tagged(1),
+      progress: byteString().nullable().tagged(4),
+      keepMs: int64().tagged(5),
+      /** The id of the job's parent, or 0. */
+      parent: int64().tagged(6),
+      children: int32().tagged(7),
+      unfinishedChildren: int32().tagged(8),
+      /** 0: the job is in no flow, 1: a buried child fails its parent, 2: the parent runs anyway. */
+      onChildFailure: int8().tagged(9),
+      /** How a done job has ended. 0: it has not, 1: completed, 2: failed, 3: cancelled. */
+      outcome: int8().tagged(10),
+      resultDropped: bool().tagged(11)
     }).or([])
   }
 })

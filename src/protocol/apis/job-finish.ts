@@ -1,12 +1,16 @@
-/** Deletes, releases, kicks, buries or touches jobs. The broker responds when the change is committed. */
+/**
+ * Deletes, releases, kicks, buries or touches jobs. The broker responds when the change is committed.
+ *
+ * Version 1 adds results and progress, and needs feature level 13.
+ */
 import { defineApi } from '../api.ts'
 import { jobsError } from '../jobs.ts'
-import { array, bool, int16, int64, int8, string } from '../schema.ts'
+import { array, bool, byteString, int16, int64, int8, string } from '../schema.ts'
 
 export const jobFinish = defineApi({
   key: 10042,
   name: 'jobFinish',
-  versions: [0, 0],
+  versions: [0, 1],
   flexibleSince: 0,
   request: {
     jobs: array({
@@ -19,10 +23,14 @@ export const jobFinish = defineApi({
       delayMs: int64().or(0),
       /** The new priority, or -1 to keep the current one. */
       priority: int64().or(-1),
+      /** The result of a deleted job, up to 64 KiB, or the progress of a touched one, up to 1 KiB. */
+      value: byteString().nullable().since(1),
       /** Whether a released job's reservation is not counted as an attempt. It is ignored below feature level 8. */
       postpone: bool().tagged(0),
-      /** Why the worker releases or buries the job. The leader keeps its first 256 bytes in memory. */
-      error: string().or('').tagged(1)
+      /** Why the worker releases or buries the job. The leader keeps its first 256 bytes. */
+      error: string().or('').tagged(1),
+      /** Whether the worker has a result that it cannot send. */
+      resultDropped: bool().since(1).tagged(2)
     })
   },
   response: {

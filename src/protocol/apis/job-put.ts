@@ -1,15 +1,17 @@
 /**
  * Puts jobs into tubes atomically. The broker responds when they are committed. Like all job requests, this one goes to
  * the leader of partition 0 of `__jobs`.
+ *
+ * Version 1 adds keys, kept results and flows, and needs feature level 13.
  */
 import { defineApi } from '../api.ts'
 import { jobsError } from '../jobs.ts'
-import { array, byteString, int32, int64, string } from '../schema.ts'
+import { array, byteString, int32, int64, int8, string } from '../schema.ts'
 
 export const jobPut = defineApi({
   key: 10040,
   name: 'jobPut',
-  versions: [0, 0],
+  versions: [0, 1],
   flexibleSince: 0,
   request: {
     jobs: array({
@@ -24,12 +26,20 @@ export const jobPut = defineApi({
        * put.
        */
       ownId: string().or(''),
-      body: byteString()
+      body: byteString(),
+      /** The tenant that the job belongs to, in up to 200 bytes. Workers are shared fairly among keys. */
+      key: string().since(1).or(''),
+      /** How long the job is kept with its result after it has ended, at most seven days. */
+      keepMs: int64().since(1).or(0),
+      /** The index of the job's parent, a later job of this request that waits for it; or -1. */
+      parent: int32().since(1).or(-1),
+      /** What a buried child does to its parent, the same for all jobs of a flow. 0 or 1: it fails, 2: it runs. */
+      onChildFailure: int8().since(1).or(0)
     })
   },
   response: {
     ...jobsError,
-    /** The ids of the jobs, in the order of the request. */
+    /** The ids of the jobs, in the order of the request. The descendants of a root in `known` have 0. */
     ids: array(int64()).or([]),
     /** The indexes of the jobs whose idempotency keys already existed. The existing jobs are unchanged. */
     known: array(int32()).or([])

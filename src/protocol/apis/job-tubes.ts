@@ -1,7 +1,7 @@
 /** Lists tubes, kicks the buried or delayed jobs of one tube, or pauses a tube. */
 import { defineApi } from '../api.ts'
-import { jobsError } from '../jobs.ts'
-import { array, int32, int64, string } from '../schema.ts'
+import { jobsError, tubeLimits } from '../jobs.ts'
+import { array, int32, int64, int8, string, struct } from '../schema.ts'
 
 export const jobTubes = defineApi({
   key: 10044,
@@ -43,7 +43,19 @@ export const jobTubes = defineApi({
       timeouts: int64(),
       pauses: int64(),
       pauseMs: int64(),
-      pauseLeftMs: int64()
+      pauseLeftMs: int64(),
+      /** The jobs that wait for their children, those with a buried descendant, and those kept for their results. */
+      blocked: int64().tagged(0),
+      failed: int64().tagged(1),
+      done: int64().tagged(2),
+      limits: struct(tubeLimits).nullable().tagged(3),
+      /** What holds the ready jobs back. 0: nothing, 1: a pause, 2: concurrency, 3: the rate, 4: key concurrency. */
+      heldBy: int8().tagged(4),
+      /** The number of keys that have jobs in the tube, and of those that have reached `keyConcurrency`. */
+      keys: int32().tagged(5),
+      keysAtLimit: int32().tagged(6),
+      /** Up to 10 keys, and only if the request names the tube. */
+      busiestKeys: array({ key: string(), ready: int64(), reserved: int64() }).tagged(7)
     }).or([]),
     /** The number of tubes that `limit` left out. */
     omitted: int32().or(0)

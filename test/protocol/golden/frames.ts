@@ -781,6 +781,70 @@ export const requests: readonly GoldenRequest[] = [
       02 74 00000002 ffffffffffffffff 00000003 00`)
   },
   {
+    api: apis.jobPut,
+    version: 1,
+    correlationId: 28,
+    clientId: 'a',
+    message: {
+      jobs: [{
+        tube: 't',
+        priority: 1,
+        delayMs: 0,
+        ttrMs: 60,
+        ownId: '',
+        body: records,
+        key: 'k',
+        keepMs: 1000,
+        parent: 1,
+        onChildFailure: 2
+      }]
+    },
+    frame: frame(`
+      2738 0001 0000001c 0001 61 00
+      02 02 74 0000000000000001 0000000000000000 000000000000003c 01 05 deadbeef
+      02 6b 00000000000003e8 00000001 02 00 00`)
+  },
+  {
+    api: apis.jobFinish,
+    version: 1,
+    correlationId: 30,
+    clientId: 'a',
+    message: { jobs: [{ id: 7, token: 8, to: 0, delayMs: 0, priority: -1, value: records }] },
+    frame: frame(`
+      273a 0001 0000001e 0001 61 00
+      02 0000000000000007 0000000000000008 00 0000000000000000 ffffffffffffffff 05 deadbeef 00 00`)
+  },
+  {
+    api: apis.jobWait,
+    version: 0,
+    correlationId: 33,
+    clientId: 'a',
+    message: { token: 9, isNew: true, removedIds: [6], ids: [7, 8], maxWaitMs: 1000 },
+    frame: frame(`
+      273d 0000 00000021 0001 61 00
+      0000000000000009 01 02 0000000000000006 03 0000000000000007 0000000000000008 000003e8 00`)
+  },
+  {
+    api: apis.jobLimits,
+    version: 0,
+    correlationId: 34,
+    clientId: 'a',
+    message: { tube: 't', concurrency: 1, keyConcurrency: 2, rate: 3, perMs: 1000, burst: 4, attemptsMax: 5 },
+    frame: frame(`
+      273e 0000 00000022 0001 61 00
+      02 74 00000001 00000002 00000003 000003e8 00000004 00000005 00`)
+  },
+  {
+    api: apis.jobChildren,
+    version: 0,
+    correlationId: 35,
+    clientId: 'a',
+    message: { parents: [9], after: 6, limit: 2 },
+    frame: frame(`
+      273f 0000 00000023 0001 61 00
+      02 0000000000000009 0000000000000006 00000002 00`)
+  },
+  {
     api: apis.addPartitionsToTxn,
     version: 0,
     correlationId: 33,
@@ -1909,6 +1973,40 @@ export const responses: readonly GoldenResponse[] = [
       02 02 74 0000000000000001 0000000000000002 0000000000000003 0000000000000004 0000000000000005 000000000000000f
       00000006 00000007 00000008
       0000000000000009 000000000000000a 000000000000000b 000000000000000c 000000000000000d 000000000000000e 00 00000001 00`)
+  },
+  {
+    api: apis.jobWait,
+    version: 0,
+    correlationId: 33,
+    message: {
+      errorCode: 0,
+      jobs: [
+        { id: 7, state: 6, tube: 't', outcome: 1, result: records },
+        { id: 8, state: 3, tube: 't', lastError: 'e' }
+      ],
+      hasMore: true
+    },
+    frame: frame(`
+      00000021 00 00000000 0000 00
+      03 0000000000000007 06 02 74 01 05 deadbeef 00
+      0000000000000008 03 02 74 00 00 01 02 02 0265  | no result; one tagged field
+      01 00`)
+  },
+  {
+    api: apis.jobLimits,
+    version: 0,
+    correlationId: 34,
+    message: { errorCode: 42, errorMessage: 'e' },
+    frame: frame('00000022 00 00000000 002a 02 65 00')
+  },
+  {
+    api: apis.jobChildren,
+    version: 0,
+    correlationId: 35,
+    message: { errorCode: 0, jobs: [{ id: 7, state: -1, tube: '' }], counts: [1, 0], hasMore: false },
+    frame: frame(`
+      00000023 00 00000000 0000 00
+      02 0000000000000007 ff 01 00 00 00 03 00000001 00000000 00 00`)
   },
   {
     api: apis.addPartitionsToTxn,

@@ -118,7 +118,31 @@ const jobCases = [
     one: { needs: ['Tube Describe'], request: ({ name }) => ({ tube: name }) },
     kick: { needs: ['Tube Alter'], request: ({ name }) => ({ tube: name, kick: 1 }) },
     pause: { needs: ['Tube Alter'], request: ({ name }) => ({ tube: name, pauseMs: 0 }) }
-  })
+  }),
+  ...casesOf('jobWait', {
+    read: {
+      needs: ['Tube Read'],
+      prepare,
+      request: ({ jobId }) => ({ ids: [jobId!] }),
+      shows: ({ jobs }) => jobs[0]!.state !== -1
+    },
+    // The job is pending, so the wait reports it only if it takes it for unknown.
+    wait: {
+      needs: ['Tube Read'],
+      prepare,
+      request: ({ jobId }) => ({ token: jobId!, isNew: true, ids: [jobId!] }),
+      shows: ({ jobs }) => jobs.length === 0
+    }
+  }),
+  ...casesOf('jobChildren', {
+    'of a parent': {
+      needs: ['Tube Read'],
+      prepare: async scene => await scene.flow(),
+      request: ({ jobId }) => ({ parents: [jobId!] }),
+      shows: findsJob
+    }
+  }),
+  ...casesOf('jobLimits', { none: { needs: ['Tube Alter'], request: ({ name }) => ({ tube: name }) } })
 ]
 
 const question = { resourceType: ResourceType.Topic, resourceName: 'any', operation: Operation.Read }

@@ -99,6 +99,13 @@ export class Scene {
     return { ...this.inside, jobId: await found(async () => (await this.admin.call(apis.jobPut, 0, { jobs })).ids[0]) }
   }
 
+  /** Puts a flow of two jobs into the covered tube, and returns that tube with the id of the parent. */
+  async flow (): Promise<Target> {
+    const job = { tube: this.inside.name, priority: 1, delayMs: 3_600_000, ttrMs: 60_000, body: new Uint8Array(1) }
+    const jobs = [{ ...job, parent: 1 }, job]
+    return { ...this.inside, jobId: await found(async () => (await this.admin.call(apis.jobPut, 1, { jobs })).ids[1]) }
+  }
+
   close (): void {
     for (const client of [this.admin, ...this.#clients.values()]) client.close()
   }

@@ -3,29 +3,33 @@ import { jobsTopic } from '../../../base/domain/internal-topics.ts'
 import { cryptoRandom, uint53 } from '../../../base/prng.ts'
 import { shown } from '../../../client/errors/error.ts'
 import type { SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
-import { whyUnchanged } from '../../../client/jobs/unchanged-job.ts'
 import type { Door } from '../../door.ts'
 import { attachment, showBytes, type Showing } from '../bytes.ts'
 import { pageOf } from '../paging.ts'
-import { conflict, invalid, notFound } from '../problem.ts'
+import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/jobs.ts'
 import { jobFindings, tubeFindings } from '../survey/job-findings.ts'
+import { changeJob, hasQueue, requireJob } from '../survey/jobs.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { currentSamples, type Samples } from '../survey/samples.ts'
 import { Survey } from '../survey/survey.ts'
+import { jobResultRoutes } from './job-results.ts'
 
 const sampled = ['tube.put', 'tube.deleted'] as const
 
-/** The new state that each action requests, and the right that it needs without a token. */
+/** The new state that each action requests, and whether only the job's worker may ask for it. */
 const actions = {
-  finish: { to: 'deleted', right: undefined },
-  release: { to: 'ready', right: undefined },
-  touch: { to: 'extended', right: undefined },
-  bury: { to: 'buried', right: 'Alter' },
-  kick: { to: 'ready', right: 'Alter' },
-  delete: { to: 'deleted', right: 'Delete' }
+  finish: { to: 'deleted', needsToken: true },
+  release: { to: 'ready', needsToken: true },
+  touch: { to: 'extended', needsToken: true },
+  bury: { to: 'buried', needsToken: false },
+  kick: { to: 'ready', needsToken: false },
+  delete: { to: 'deleted', needsToken: false }
 } as const
+
+/** The states that are listed unless one is asked for. The jobs that need attention come first. */
+const unfinished = ['buried', 'failed', 'reserved', 'ready', 'delayed', 'blocked'] as const
 
 export const jobRoutes = [
   route(schemas.listTubes, async (door, { query }) => {
@@ -46,16 +50,20 @@ export const jobRoutes = [
   route(schemas.listJobs, async (door, { params, query }) => {
     await explainDenial(door, 'Read', 'tube', params.tube)
     const tube = await findTube(door, params.tube)
-    const states = (['buried', 'reserved', 'ready', 'delayed'] as const)
-      .filter(state => (query.state ?? state) === state && tube !== undefined && tube[state] > 0)
+    const states = (query.state === undefined ? unfinished : [query.state])
+      .filter(state => tube !== undefined && tube[state] > 0)
     const jobs = await Promise.all(states.map(async state => await door.jobs.first(params.tube, state, query.limit)))
     const total = states.reduce((sum, state) => sum + tube![state], 0)
     return { items: jobs.flat().map(job => showJob(job, query)), total, incomplete: [] }
   }),
 
-  route(schemas.putJob, async ({ jobs }, { params: { tube }, query: { priority, delay, ttr, ownId }, body }) => {
-    return (await jobs.put([{ tube, body, priority, delayMs: delay, ttrMs: ttr, uniqueId: ownId }]))[0]!
-  }),
+  route(
+    schemas.putJob,
+    async ({ jobs }, { params: { tube }, query: { priority, delay, ttr, ownId, key, keep }, body }) => {
+      const job = { tube, body, priority, delayMs: delay, ttrMs: ttr, uniqueId: ownId, key, keepMs: keep || undefined }
+      return (await jobs.put([job]))[0]!
+    }
+  ),
 
   route(schemas.reserveJobs, async ({ jobs, signal }, { params, query }) => {
     const token = uint53(cryptoRandom) || 1
@@ -64,7 +72,7 @@ export const jobRoutes = [
     if (signal.aborted && claimed.length > 0) {
       await jobs.finish(claimed.map(({ id }) => ({ id, token, to: 'ready', postpone: true })))
     }
-    return { items: claimed.map(job => ({ ...job, body: showBytes(job.body, query), token })) }
+    return { items: claimed.map(job => ({ ...job, key: job.key || null, body: showBytes(job.body, query), token })) }
   }),
 
   route(schemas.kickJobs, async (door, { params: { tube }, body: { limit = Infinity, dryRun } }) => {
@@ -78,30 +86,26 @@ export const jobRoutes = [
     if (!await jobs.pause(tube, body.duration)) throw unknownTube(tube)
   }),
 
+  route(schemas.setLimits, async ({ jobs }, { params: { tube }, body: { per, ...limits } }) => {
+    await jobs.setLimits(tube, { ...limits, perMs: limits.rate === 0 ? 0 : per })
+  }),
+
   route(schemas.getJob, async (door, { params, query }) => showJob(await requireJob(door, params.id), query)),
 
   route(schemas.downloadJob, async (door, { params: { id } }) => {
-    return attachment((await requireJob(door, id)).body, 'application/octet-stream', `job-${id}.bin`)
+    const { state, body } = await requireJob(door, id)
+    if (state === 'done') throw notFound(`job ${id} is done, and only its result is kept`)
+    return attachment(body, 'application/octet-stream', `job-${id}.bin`)
   }),
 
   route(schemas.changeJob, async (door, { params: { id, action }, query: { token = 0, delay, priority, error } }) => {
-    const { to, right } = actions[action]
-    if (right === undefined && token === 0) throw invalid(`${action} needs ?token=, from the response to reserve`)
-    const [result] = await door.jobs.finish([{ id, token, to, delayMs: delay, priority, error }])
-    if (result!.isDone) return
-    const job = await requireJob(door, id)
-    if (token === 0) await explainDenial(door, right!, 'tube', job.tube)
-    throw conflict('NOT_RESERVED', whyUnchanged(id, job, token))
-  })
-]
+    const { to, needsToken } = actions[action]
+    if (needsToken && token === 0) throw invalid(`${action} needs ?token=, from the response to reserve`)
+    await changeJob(door, { id, token, to, delayMs: delay, priority, error })
+  }),
 
-/** The first job request would create the queue's topic. */
-async function hasQueue (door: Door): Promise<boolean> {
-  const survey = new Survey(door)
-  const exists = await survey.mayHave('jobs', jobsTopic)
-  survey.requireComplete()
-  return exists
-}
+  ...jobResultRoutes
+]
 
 const findTube = async (door: Door, name: string): Promise<TubeCounts | undefined> =>
   await hasQueue(door) ? (await door.jobs.tubes(name))[0] : undefined
@@ -114,19 +118,26 @@ async function requireTube (door: Door, name: string): Promise<TubeCounts> {
   return tube
 }
 
-async function requireJob (door: Door, id: number): Promise<SeenJob> {
-  const job = await hasQueue(door) ? await door.jobs.find(id) : undefined
-  if (job === undefined) throw notFound(`there is no job ${id}: it is finished, or you lack Read on its tube`)
-  return job
-}
-
 function showTube (tube: TubeCounts, sample: Samples): schemas.Tube {
   const { urgent, using, watching, pauses, pauseMs, ...counts } = tube
   const [inRate, outRate] = [sample('tube.put', tube.name), sample('tube.deleted', tube.name)]
-  return { ...counts, inRate, outRate, findings: tubeFindings(tube) }
+  return { ...counts, heldBy: tube.heldBy ?? null, inRate, outRate, findings: tubeFindings(tube) }
 }
 
 function showJob (job: SeenJob, showing: Showing): schemas.Job {
-  const { delayMs, body, lastError, ...facts } = job
-  return { ...facts, lastError: lastError || null, body: showBytes(body, showing), findings: jobFindings(job) }
+  const { delayMs, body, progress, ...facts } = job
+  const isDone = job.state === 'done'
+  return {
+    ...facts,
+    key: job.key || null,
+    lastError: job.lastError || null,
+    parent: job.parent || null,
+    outcome: job.outcome ?? null,
+    onChildFailure: job.onChildFailure ?? null,
+    // The broker has replaced the body of a done job with its result.
+    body: showBytes(isDone ? new Uint8Array() : body, showing),
+    result: isDone && body.length > 0 ? showBytes(body, showing) : null,
+    progress: progress && showBytes(progress, showing),
+    findings: jobFindings(job)
+  }
 }

@@ -3,11 +3,13 @@ import * as v from 'valibot'
 import {
   boundedBytes,
   bytes,
+  bytesIn,
   doc,
   dryRun,
   duration,
   finding,
   incomplete,
+  int32,
   page,
   paging,
   search,
@@ -21,7 +23,43 @@ import { rate } from './topics.ts'
 const ofTube = { tube: boundedBytes(200) }
 const ofJob = { id: whole(1) }
 const priority = doc(whole(0, 2 ** 32 - 1), 'The job with the smallest number goes first.')
-const state = v.picklist(['ready', 'delayed', 'reserved', 'buried'])
+const states = ['ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done'] as const
+const state = doc(
+  v.picklist(states),
+  'A job is `blocked` while it waits for its children, `failed` while one of its descendants is buried, and `done` ' +
+    'while it is kept for its result.'
+)
+const onChildFailure = doc(
+  v.picklist(['fail', 'run']),
+  'With `fail`, a buried child holds its ancestors back until it is kicked. With `run`, its parent runs anyway.'
+)
+const ownId = v.optional(doc(boundedBytes(255), 'No job is added while the tube has one with this idempotency key.'))
+const putOptions = {
+  priority: v.optional(priority, 1024),
+  delay: v.optional(duration(), 0),
+  ttr: v.optional(duration('24d'), '60s'),
+  key: v.optional(doc(boundedBytes(200), 'The tenant of the job. Workers are shared fairly among the keys of a tube.')),
+  keep: v.optional(duration('7d', '7d; the job is kept this long with its result'), 0)
+}
+const put = v.object({ id: v.number(), isNew: v.boolean() })
+const token = doc(whole(1), 'The token of the reservation.')
+
+const limitTexts = {
+  concurrency: 'The most jobs that are reserved at once.',
+  keyConcurrency: 'The most jobs of one key that are reserved at once.',
+  rate: 'The most reservations in each period, on average.',
+  burst: 'The most reservations that an idle tube saves up; 0 equals `rate`.',
+  attemptsMax: 'A job that loses its worker or exceeds its time to run is buried once it has had this many attempts.'
+}
+const limits = v.object({
+  concurrency: doc(v.number(), limitTexts.concurrency),
+  keyConcurrency: doc(v.number(), limitTexts.keyConcurrency),
+  rate: doc(v.number(), limitTexts.rate),
+  perMs: doc(v.number(), 'The period of `rate`.'),
+  burst: doc(v.number(), limitTexts.burst),
+  attemptsMax: doc(v.number(), limitTexts.attemptsMax)
+})
+export type TubeLimits = Shape<typeof limits>
 
 export const tube = v.object({
   name: v.string(),
@@ -29,6 +67,20 @@ export const tube = v.object({
   delayed: v.number(),
   reserved: v.number(),
   buried: v.number(),
+  blocked: doc(v.number(), 'The jobs that wait for their children. Each job counts in one state only.'),
+  failed: doc(v.number(), 'The jobs that wait for a buried descendant.'),
+  done: doc(v.number(), 'The jobs that have ended, and are kept for their results.'),
+  limits: doc(v.nullable(limits), 'A limit of 0 does not apply.'),
+  heldBy: doc(
+    v.nullable(v.picklist(['pause', 'concurrency', 'rate', 'keyConcurrency'])),
+    'Why the ready jobs are not handed out.'
+  ),
+  keys: doc(v.number(), 'The number of keys that have jobs in the tube.'),
+  keysAtLimit: doc(v.number(), 'The number of keys that have reached `keyConcurrency`.'),
+  busiestKeys: doc(
+    v.array(v.object({ key: v.string(), ready: v.number(), reserved: v.number() })),
+    'Up to 10 keys. Empty in the list of tubes.'
+  ),
   oldestReadyMs: doc(v.number(), 'The longest time that a ready job has been waiting.'),
   waiting: doc(v.number(), 'The number of workers that wait for a job.'),
   put: doc(v.number(), "Like `deleted` and `timeouts`, counted since the election of the queue's leader."),
@@ -48,23 +100,53 @@ const reserved = {
   ttrMs: v.number(),
   attempts: doc(v.number(), 'The number of reservations since the job was put or kicked.'),
   crashes: doc(v.number(), 'The reservations that ended because the time to run expired or the worker was lost.'),
+  key: v.nullable(v.string()),
+  keepsResult: doc(v.boolean(), 'Whether a result is stored, because the job was put with `keep` or has a parent.'),
   body: bytes
+}
+
+const outcomes = {
+  result: doc(v.nullable(bytes), 'The result of a done job, unless it is empty.'),
+  resultDropped: doc(v.boolean(), 'Whether the job had a result that could not be stored.'),
+  progress: doc(v.nullable(bytes), "What the job's worker has last reported to the queue's current leader."),
+  lastError: doc(v.nullable(v.string()), 'Why the last attempt has failed.')
 }
 
 export const job = v.object({
   ...reserved,
   state,
   createdMs: v.number(),
-  remainingMs: doc(v.number(), 'The time until the job is due, or until its reservation expires.'),
+  remainingMs: doc(v.number(), 'The time until the job is due, or until its reservation or its result expires.'),
   reserves: v.number(),
   timeouts: doc(v.number(), "Like `releases`, `buries` and `kicks`, counted since the election of the queue's leader."),
   releases: v.number(),
   buries: v.number(),
   kicks: v.number(),
-  lastError: doc(v.nullable(v.string()), "The last error that a worker has reported to the queue's current leader."),
+  keepMs: v.number(),
+  outcome: doc(
+    v.nullable(v.picklist(['completed', 'failed', 'cancelled'])),
+    'How a done job has ended. Its body is gone.'
+  ),
+  ...outcomes,
+  parent: v.nullable(v.number()),
+  children: v.number(),
+  unfinishedChildren: v.number(),
+  onChildFailure: v.nullable(onChildFailure),
   findings: doc(v.array(finding), 'What went wrong with the job, as far as the broker knows.')
 })
 export type Job = Shape<typeof job>
+
+export const jobStatus = v.object({
+  id: v.number(),
+  tube: v.string(),
+  state: doc(v.picklist([...states, 'unknown']), 'As in a job. A child in a tube that you cannot read is `unknown`.'),
+  verdict: doc(
+    v.picklist(['pending', 'done', 'buried', 'failed', 'cancelled', 'unknown']),
+    'What the state means to a client that waits for the job. Only `done` is a success.'
+  ),
+  ...outcomes
+})
+export type JobStatus = Shape<typeof jobStatus>
 
 export const listTubes = endpoint({
   method: 'GET',
@@ -88,7 +170,8 @@ export const listJobs = endpoint({
   method: 'GET',
   path: '/tubes/:tube/jobs',
   summary: 'Show the first jobs of a tube, without reserving them',
-  description: 'The broker shows only the front of each state: at most 1,000 jobs and 1 MiB of bodies.',
+  description: 'The broker shows only the front of each state: at most 1,000 jobs and 1 MiB of bodies. ' +
+    'Done jobs are listed only with `state=done`.',
   right: 'Read on the tube',
   params: ofTube,
   query: { state: v.optional(state), limit: v.optional(doc(whole(1, 1000), 'For each state.'), 100), ...showing },
@@ -101,14 +184,32 @@ export const putJob = endpoint({
   summary: 'Put the body as a job',
   right: 'Write on the tube',
   params: ofTube,
-  query: {
-    priority: v.optional(priority, 1024),
-    delay: v.optional(duration(), 0),
-    ttr: v.optional(duration('24d'), '60s'),
-    ownId: v.optional(doc(boundedBytes(255), 'No job is added while the tube has one with this idempotency key.'))
-  },
+  query: { ...putOptions, ownId },
   body: 'bytes',
-  response: v.object({ id: v.number(), isNew: v.boolean() })
+  response: put
+})
+
+export const flowJob = {
+  ...ofTube,
+  body: v.optional(bytesIn, ''),
+  ...putOptions,
+  children: v.optional(
+    doc(
+      v.array(v.unknown()),
+      'The jobs that must end first, with the same fields except `ownId` and `onChildFailure`.'
+    ),
+    []
+  )
+}
+
+export const putFlow = endpoint({
+  method: 'POST',
+  path: '/flows',
+  summary: 'Put a tree of jobs, in which each parent waits for its children',
+  description: 'Either all jobs are stored or none. The response has the id of the root.',
+  right: 'Write on every tube',
+  body: v.strictObject({ ...flowJob, ownId, onChildFailure: v.optional(onChildFailure, 'fail') }),
+  response: put
 })
 
 export const reserveJobs = endpoint({
@@ -141,6 +242,23 @@ export const pauseTube = endpoint({
   body: v.strictObject({ duration: duration() })
 })
 
+export const setLimits = endpoint({
+  method: 'PUT',
+  path: '/tubes/:tube/limits',
+  summary: 'Replace the limits of a tube',
+  description: 'A limit that is left out or 0 does not apply, so `{}` removes all. The tube need not exist.',
+  right: 'Alter on the tube',
+  params: ofTube,
+  body: v.strictObject({
+    concurrency: v.optional(doc(int32(), limitTexts.concurrency), 0),
+    keyConcurrency: v.optional(doc(int32(), limitTexts.keyConcurrency), 0),
+    rate: v.optional(doc(int32(), limitTexts.rate), 0),
+    per: v.optional(duration('60s', '60s; the period of `rate`'), '1s'),
+    burst: v.optional(doc(int32(), limitTexts.burst), 0),
+    attemptsMax: v.optional(doc(int32(), limitTexts.attemptsMax), 0)
+  })
+})
+
 export const getJob = endpoint({
   method: 'GET',
   path: '/jobs/:id',
@@ -158,6 +276,58 @@ export const downloadJob = endpoint({
   right: 'Read on the tube',
   params: ofJob,
   response: ['application/octet-stream']
+})
+
+export const getStatus = endpoint({
+  method: 'GET',
+  path: '/jobs/:id/status',
+  summary: "Show a job's result or progress, or wait until it is no longer pending",
+  right: 'Read on the tube',
+  params: ofJob,
+  query: { wait: v.optional(duration('60s'), 0), ...showing },
+  response: jobStatus
+})
+
+export const listChildren = endpoint({
+  method: 'GET',
+  path: '/jobs/:id/children',
+  summary: 'List the children of a job, with their results',
+  description: 'A page ends early once it has 1 MiB of results.',
+  right: "Read on the job's tube, and on those of its children",
+  params: ofJob,
+  query: { ...paging(100, 1000), ...showing },
+  response: page(jobStatus, {})
+})
+
+export const downloadResult = endpoint({
+  method: 'GET',
+  path: '/jobs/:id/result',
+  summary: 'Download the raw result of a job',
+  right: 'Read on the tube',
+  params: ofJob,
+  response: ['application/octet-stream']
+})
+
+export const putResult = endpoint({
+  method: 'PUT',
+  path: '/jobs/:id/result',
+  summary: 'Finish a reserved job, with the body as its result',
+  description: 'A result has at most 64 KiB, and is stored only if the job has `keepsResult`.',
+  right: 'Read on the tube',
+  params: ofJob,
+  query: { token },
+  body: 'bytes'
+})
+
+export const putProgress = endpoint({
+  method: 'PUT',
+  path: '/jobs/:id/progress',
+  summary: 'Touch a reserved job, with the body as its progress',
+  description: 'The progress has at most 1 KiB. A new leader of the queue does not know it until it is sent again.',
+  right: 'Read on the tube',
+  params: ofJob,
+  query: { token },
+  body: 'bytes'
 })
 
 export const changeJob = endpoint({

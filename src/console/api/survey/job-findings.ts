@@ -1,17 +1,28 @@
 /** Explains in words what went wrong with a job or a tube. */
 import { spanAsText } from '../../../base/text/span.ts'
 import type { SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
+import { holdAsText } from '../../../client/jobs/tube-limits.ts'
 import type { Finding } from '../schemas/common.ts'
 
 const times = (count: number): string => count === 1 ? 'once' : `${count} times`
-const noErrorText =
-  "The worker reported no error, or the queue's leader has changed since. Look for this job's id in " +
-  "the worker's log."
+const noErrorText = "No error is stored for it. Look for this job's id in the worker's log."
 
 export function jobFindings (job: SeenJob): Finding[] {
   const { state, attempts, crashes, timeouts, ttrMs, remainingMs, lastError } = job
   const findings: Finding[] = []
   const add = (code: string, detail: string): number => findings.push({ code, detail })
+  if (job.resultDropped) {
+    add('result-dropped', 'The result was not stored: it was too large, or the broker had no space.')
+  }
+  if (job.outcome === 'cancelled') add('cancelled', 'The job, or another one of its flow, was deleted before it ran.')
+  if (job.outcome === 'failed') add('given-up', 'The job was buried, and its flow has gone on without it.')
+  if (state === 'done') return findings
+  if (state === 'failed') {
+    add(
+      'child-buried',
+      'A descendant of the job is buried. Kick it to resume the flow, or delete it to cancel the flow.'
+    )
+  }
   // Unlike the counters of releases and burials, these two survive a change of the leader.
   const failures = attempts - crashes - (state === 'reserved' ? 1 : 0)
   if (state === 'buried') {
@@ -41,17 +52,24 @@ export function jobFindings (job: SeenJob): Finding[] {
 /** A worker that is between two jobs holds none and waits for none, so a short wait proves nothing. */
 const waitingMs = 5000
 
-export function tubeFindings ({ ready, reserved, buried, waiting, oldestReadyMs, pauseLeftMs }: TubeCounts): Finding[] {
+export function tubeFindings (tube: TubeCounts): Finding[] {
+  const { ready, reserved, buried, failed, waiting, oldestReadyMs, pauseLeftMs } = tube
+  const hold = holdAsText(tube)
   const findings: Finding[] = []
   const add = (code: string, detail: string): number => findings.push({ code, detail })
   if (pauseLeftMs > 0) add('paused', `The tube hands out no jobs for another ${spanAsText(pauseLeftMs)}.`)
-  else if (ready > 0 && oldestReadyMs >= waitingMs && waiting === 0) {
+  else if (hold !== undefined) {
+    if (oldestReadyMs >= waitingMs) add('limited', `Ready jobs wait because ${hold}. More workers would not help.`)
+  } else if (ready > 0 && oldestReadyMs >= waitingMs && waiting === 0) {
     const waited = `A job has been ready for ${spanAsText(oldestReadyMs)}`
     if (reserved === 0) add('no-workers', `${waited}, and no worker asks for one. Start a worker for this tube.`)
     else add('workers-busy', `${waited}, and all workers are busy. Add workers, or make them faster.`)
   }
   if (buried > 0) {
     add('buried', `${buried === 1 ? 'A job is' : `${buried} jobs are`} buried, and will not run until kicked.`)
+  }
+  if (failed > 0) {
+    add('child-buried', `${failed === 1 ? 'A job waits' : `${failed} jobs wait`} for a buried descendant to be kicked.`)
   }
   return findings
 }

@@ -1,70 +1,93 @@
 /**
  * The job queue APIs on the Kafka port. Clients send them to the leader of `__jobs`, which the first request creates.
  */
-import type { ActorRequest } from '../../gateway/actor-request.ts'
+import { noActor } from '../../../actors/controller/messages.ts'
 import {
-  isRepeatable,
+  earlierState,
   idempotencyKeyBytesMax,
   ttrMsMax,
-  type FinishJob,
-  type JobCaller,
   type JobDone,
   type JobFound,
   type JobsKicked,
   type JobsPut,
-  type JobState,
+  type NewJob,
+  type SeenJob,
   type TubesListed
 } from '../../../actors/jobs/messages.ts'
-import { noActor, type TopicsCreated } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
-import type { ActorId } from '../../../base/domain/ids.ts'
-import { isInternal, jobsTopic } from '../../../base/domain/internal-topics.ts'
+import { jobBounds } from '../../../base/domain/job-bounds.ts'
+import { problemOfJobs } from '../../../base/domain/job-options.ts'
 import { cutText } from '../../../base/text/cut.ts'
-import type { RequestOf } from '../../../protocol/api.ts'
+import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { jobFind } from '../../../protocol/apis/job-find.ts'
 import type { jobFinish } from '../../../protocol/apis/job-finish.ts'
+import type { jobLimits } from '../../../protocol/apis/job-limits.ts'
 import type { jobPut } from '../../../protocol/apis/job-put.ts'
 import type { jobReserve } from '../../../protocol/apis/job-reserve.ts'
 import type { jobTubes } from '../../../protocol/apis/job-tubes.ts'
-import { jobErrorBytesMax } from '../../../protocol/jobs.ts'
-import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
+import {
+  childFailurePolicies,
+  finishActions,
+  jobErrorBytesMax,
+  jobOutcomes,
+  jobStates,
+  requestJobsMax,
+  tubeHolds
+} from '../../../protocol/jobs.ts'
+import type { Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
-import { askController, controllerDeadlineMs } from './ask-controller.ts'
-import { askOne } from './ask-one.ts'
 import { askSeveral } from './ask-several.ts'
 import { JobClaim } from './job-claim.ts'
+import {
+  askLeader,
+  callerOf,
+  copyOf,
+  deadlineMs,
+  isTube,
+  leaderFor,
+  leaderOf,
+  reject,
+  rejectsForLevel,
+  waitMsMax
+} from './job-leader.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
-const deadlineMs = 30_000
-const waitMsMax = 60_000
-const makeTopicMs = 5000
-const jobsMax = 10_000
 const tubesMax = 100_000
-/** The maximum length of a tube name, in beanstalkd and in the log format. */
-const tubeBytesMax = 200
 const uint32Max = 2 ** 32 - 1
-const states: readonly JobState[] = ['ready', 'delayed', 'reserved', 'buried']
-const outcomes: ReadonlyArray<FinishJob['to'] | undefined> = ['deleted', 'ready', 'buried']
-const toExtend = 3
 
 export function handleJobPut (
   exchange: Exchange,
-  { jobs }: RequestOf<typeof jobPut>,
+  { jobs: requested }: RequestOf<typeof jobPut>,
   context: RequestContext
 ): boolean {
-  const isValid = jobs.length <= jobsMax &&
-    jobs.every(({ tube, priority, delayMs, ttrMs, ownId }) =>
+  const isValid = requested.length <= requestJobsMax &&
+    requested.every(({ tube, priority, delayMs, ttrMs, ownId, onChildFailure }) =>
       isTube(tube) && Buffer.byteLength(ownId) <= idempotencyKeyBytesMax && priority >= 0 && priority <= uint32Max &&
-      delayMs >= 0 && ttrMs >= 0 && ttrMs <= ttrMsMax
+      delayMs >= 0 && ttrMs >= 0 && ttrMs <= ttrMsMax && onChildFailure in childFailurePolicies
     )
   if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
-  const body: ActorRequest = {
-    kind: 'put-jobs',
-    jobs: jobs.map(job => ({ ...job, ttrMs: Math.max(1, job.ttrMs) }))
+  const jobs = requested.map(newJob)
+  if (exchange.version > 0) {
+    if (rejectsForLevel(exchange, context)) return true
+    const problem = problemOfJobs(jobs)
+    if (problem !== undefined) return reject(exchange, ErrorCode.INVALID_REQUEST, problem)
   }
-  return askLeader<JobsPut>(exchange, context, body, ({ errorCode, ids, known }) => ({ errorCode, ids, known }))
+  return askLeader<JobsPut>(exchange, context, { kind: 'put-jobs', jobs }, reply => reply)
 }
+
+const newJob = (job: RequestOf<typeof jobPut>['jobs'][number]): NewJob => ({
+  tube: job.tube,
+  priority: job.priority,
+  delayMs: job.delayMs,
+  ttrMs: Math.max(1, job.ttrMs),
+  ownId: job.ownId,
+  body: job.body,
+  key: job.key === '' ? undefined : job.key,
+  keepMs: job.keepMs === 0 ? undefined : job.keepMs,
+  parent: job.parent === -1 ? undefined : job.parent,
+  onChildFailure: childFailurePolicies[job.onChildFailure]
+})
 
 export function handleJobReserve (
   exchange: Exchange,
@@ -91,14 +114,20 @@ export function handleJobReserve (
 
 export function handleJobFinish (
   exchange: Exchange,
-  { jobs }: RequestOf<typeof jobFinish>,
+  request: RequestOf<typeof jobFinish>,
   context: RequestContext
 ): boolean {
-  const isValid = jobs.length <= jobsMax &&
+  const { jobs } = request
+  const isValid = jobs.length <= requestJobsMax &&
     jobs.every(({ to, delayMs, priority }) =>
-      (to === toExtend || outcomes[to] !== undefined) && delayMs >= 0 && priority >= -1 && priority <= uint32Max
+      to in finishActions && delayMs >= 0 && priority >= -1 && priority <= uint32Max
     )
   if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if (exchange.version > 0) {
+    if (rejectsForLevel(exchange, context)) return true
+    const problem = tooLarge(request)
+    if (problem !== undefined) return reject(exchange, ErrorCode.MESSAGE_TOO_LARGE, problem)
+  }
   const target = leaderOf(context)
   // If the topic does not exist, neither does the job, so the topic is not created here.
   if (target === undefined || target === noActor) return reject(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
@@ -106,22 +135,27 @@ export function handleJobFinish (
   askSeveral(
     exchange,
     context,
-    jobs.map(({ id, token, to, delayMs, priority, postpone, error }) => ({
-      target,
-      body: to === toExtend
-        ? { kind: 'extend-job', id, token, caller }
-        : {
-          kind: 'finish-job',
-          id,
-          token,
-          to: outcomes[to]!,
-          delayMs,
-          priority,
-          postpone,
-          error: errorOf(error),
-          caller
-        }
-    })),
+    jobs.map(({ id, token, to: action, delayMs, priority, postpone, error, value, resultDropped }) => {
+      const to = finishActions[action]!
+      return {
+        target,
+        body: to === 'extended'
+          ? { kind: 'extend-job', id, token, progress: value ?? undefined, caller }
+          : {
+            kind: 'finish-job',
+            id,
+            token,
+            to,
+            delayMs,
+            priority,
+            postpone,
+            error: errorOf(error),
+            result: value ?? undefined,
+            resultDropped,
+            caller
+          }
+      }
+    }),
     deadlineMs,
     replies => ({
       errorCode: ErrorCode.NONE,
@@ -139,10 +173,10 @@ export function handleJobFinish (
 
 export function handleJobFind (
   exchange: Exchange,
-  { id, tube, state, withBody, limit }: RequestOf<typeof jobFind>,
+  { id, tube, state, withBody, limit, allStates }: RequestOf<typeof jobFind>,
   context: RequestContext
 ): boolean {
-  const wanted = states[state]
+  const wanted = jobStates[state]
   if (wanted === undefined || (id === 0 && !isTube(tube))) return reject(exchange, ErrorCode.INVALID_REQUEST)
   return askLeader<JobFound>(exchange, context, {
     kind: 'find-job',
@@ -154,7 +188,7 @@ export function handleJobFind (
     caller: callerOf(exchange, context)
   }, ({ errorCode, jobs }) => ({
     errorCode,
-    jobs: jobs.map(job => ({ ...withCopiedBody(job), state: states.indexOf(job.state) }))
+    jobs: (allStates ? jobs : inEarlierStates(jobs)).map(foundJob)
   }))
 }
 
@@ -172,7 +206,11 @@ export function handleJobTubes (
       limit: Math.min(tubesMax, Math.max(0, limit)),
       // The rules have checked a single tube already. The leader filters a list before it applies the limit.
       caller: tube === '' ? callerOf(exchange, context) : undefined
-    }, ({ errorCode, tubes, omitted }) => ({ errorCode, tubes, omitted }))
+    }, ({ errorCode, tubes, omitted }) => ({
+      errorCode,
+      tubes: tubes.map(tube => ({ ...tube, heldBy: tubeHolds.indexOf(tube.heldBy) })),
+      omitted
+    }))
   }
   if (kick > 0) {
     return askLeader<JobsKicked>(
@@ -187,86 +225,42 @@ export function handleJobTubes (
   }))
 }
 
-/** Returns the client for a request whose rights the leader checks, or undefined if security is off. */
-function callerOf ({ session }: Exchange, { gateway }: RequestContext): JobCaller | undefined {
-  return gateway.security === undefined ? undefined : session.caller
-}
-
-function askLeader<R extends Reply> (
+export function handleJobLimits (
   exchange: Exchange,
-  context: RequestContext,
-  body: ActorRequest,
-  succeeded: (reply: R) => unknown
+  { tube, ...limits }: RequestOf<typeof jobLimits>,
+  context: RequestContext
 ): boolean {
-  const target = leaderFor(exchange, context)
-  if (target !== undefined) {
-    askOne(
-      exchange,
-      context,
-      target,
-      body,
-      deadlineMs,
-      errorCode => ({ errorCode: isRepeatable(body) ? errorCode : unknownOutcomeCode(errorCode) }),
-      succeeded
-    )
-  }
-  return true
-}
-
-/**
- * Maps the error of a request that the leader may have applied before it stopped. Clients would take
- * NOT_LEADER_OR_FOLLOWER for a rejection and retry.
- */
-const unknownOutcomeCode = (errorCode: number): number =>
-  errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER ? ErrorCode.REQUEST_TIMED_OUT : errorCode
-
-/**
- * Returns the local leader. Returns undefined if the client has got an error response instead, or will get one after
- * the attempt to create the topic.
- */
-function leaderFor (exchange: Exchange, context: RequestContext): ActorId | undefined {
-  const target = leaderOf(context)
-  if (target === undefined) makeTopic(exchange, context)
-  else if (target !== noActor) return target
-  else reject(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
-  return undefined
-}
-
-/** Returns undefined if the topic does not exist yet, and {@link noActor} if this broker is not the leader. */
-function leaderOf ({ metadata }: RequestContext): ActorId | undefined {
-  const topic = metadata.byName(jobsTopic.name)
-  if (topic === undefined || !isInternal(topic)) return undefined
-  const { leader, actor } = topic.partitions[0]!
-  return leader === metadata.cluster.self ? actor : noActor
-}
-
-/** Creates the topic. On success the client gets LEADER_NOT_AVAILABLE, so that it retries at the new leader. */
-function makeTopic (exchange: Exchange, context: RequestContext): void {
-  askController(
-    exchange,
-    context,
-    { kind: 'create-internal-topic', name: jobsTopic.name, timeoutMs: makeTopicMs },
-    controllerDeadlineMs(makeTopicMs),
-    (errorCode, errorMessage) => ({ errorCode, errorMessage }),
-    ({ results: [result] }: TopicsCreated) => ({
-      errorCode: result!.errorCode === ErrorCode.NONE ? ErrorCode.LEADER_NOT_AVAILABLE : result!.errorCode,
-      errorMessage: result!.errorMessage
-    })
-  )
-}
-
-function reject (exchange: Exchange, errorCode: ErrorCode): true {
-  exchange.respond({ errorCode })
-  return true
+  if (!isTube(tube)) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  return rejectsForLevel(exchange, context) ||
+    askLeader<JobDone>(exchange, context, { kind: 'set-limits', tube, limits }, reply => reply)
 }
 
 /** A long text is cut rather than rejected, because ending a reservation must always work. */
 const errorOf = (text: string): string | undefined => text === '' ? undefined : cutText(text, jobErrorBytesMax)
 
-const isTube = (name: string): boolean => name !== '' && Buffer.byteLength(name) <= tubeBytesMax
+function tooLarge ({ jobs }: RequestOf<typeof jobFinish>): string | undefined {
+  const { resultBytesMax, progressBytesMax } = jobBounds
+  for (const { id, to, value } of jobs) {
+    const [name, bytesMax] = finishActions[to] === 'extended'
+      ? ['progress', progressBytesMax]
+      : ['result', resultBytesMax]
+    if (value !== null && value.length > bytesMax) {
+      return `the ${name} of job ${id} has ${value.length} bytes; the limit is ${bytesMax}`
+    }
+  }
+  return undefined
+}
 
-/** Copies a job's body, because the body is borrowed and the response is sent later. */
-const withCopiedBody = <Job extends { readonly body: Uint8Array }>(job: Job): Job => ({
+/** Earlier clients know nothing of flows. Like those of beanstalkd, they see a job that waits as delayed. */
+const inEarlierStates = (jobs: readonly SeenJob[]): SeenJob[] =>
+  jobs.filter(({ state }) => state !== 'done').map(job => ({ ...job, state: earlierState(job.state) }))
+
+/** The bytes are copied, because they are borrowed and the response is sent later. */
+const foundJob = (job: SeenJob): NonNullable<ResponseOf<typeof jobFind>['jobs']>[number] => ({
   ...job,
-  body: job.body.slice()
+  state: jobStates.indexOf(job.state),
+  outcome: jobOutcomes.indexOf(job.outcome),
+  onChildFailure: childFailurePolicies.indexOf(job.onChildFailure),
+  body: copyOf(job.body),
+  progress: job.progress && copyOf(job.progress)
 })

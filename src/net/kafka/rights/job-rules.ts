@@ -42,7 +42,18 @@ function changeIn ({ kick, pauseMs }: Request<'jobTubes'>): string | undefined {
   return kick > 0 ? `kick up to ${kick} jobs` : pauseMs >= 0 ? `pause for ${pauseMs} ms` : undefined
 }
 
-type JobApi = `job${'Put' | 'Reserve' | 'Finish' | 'Find' | 'Tubes'}` | 'whoAmI' | 'securityStatus' | 'explainAccess'
+function limitsAsText ({ tube, ...limits }: Request<'jobLimits'>): string {
+  const given = Object.entries(limits).filter(([, value]) => value !== 0)
+  return given.length === 0
+    ? 'remove the limits'
+    : `limit ${given.map(([name, value]) => `${name}=${value}`).join(' ')}`
+}
+
+type JobApi =
+  `job${'Put' | 'Reserve' | 'Finish' | 'Find' | 'Tubes' | 'Wait' | 'Limits' | 'Children'}` |
+  'whoAmI' |
+  'securityStatus' |
+  'explainAccess'
 
 export const jobRules: Rules<JobApi> = {
   jobPut: whole<'jobPut'>(every(({ jobs }) => jobs, needsTube(Operation.Write)), denial => denial),
@@ -64,6 +75,12 @@ export const jobRules: Rules<JobApi> = {
       const detail = changeIn(request)
       return detail === undefined ? [] : [changeOf(tube, tubeResource(request.tube), detail)]
     })
+  ),
+  jobWait: next => next,
+  jobChildren: next => next,
+  jobLimits: chain<'jobLimits'>(
+    whole<'jobLimits'>(alter, denial => denial),
+    audited<'jobLimits'>(request => [changeOf(tube, tubeResource(request.tube), limitsAsText(request))])
   ),
   whoAmI: next => next,
   securityStatus: whole<'securityStatus'>(describeCluster, denial => denial),

@@ -17,9 +17,17 @@ import { JobActions, KickAll, PauseTube, PutJob } from './job-actions.tsx'
 import { JobCounts, Paused } from './tube-list.tsx'
 
 const states = { all: 'All', ready: 'Ready', reserved: 'Reserved', delayed: 'Delayed', buried: 'Buried' }
-const tones = { ready: 'good', reserved: 'info', delayed: undefined, buried: 'bad' } as const
+const tones = {
+  ready: 'good',
+  reserved: 'info',
+  delayed: undefined,
+  buried: 'bad',
+  blocked: undefined,
+  failed: 'bad',
+  done: undefined
+} as const
 /** The jobs that need attention come first. */
-const stateOrder = ['buried', 'reserved', 'ready', 'delayed']
+const stateOrder = ['buried', 'failed', 'reserved', 'ready', 'delayed', 'blocked']
 
 export function Tube ({ name }: { name: string }): VNode {
   const { query } = useAddress()
@@ -49,7 +57,7 @@ export function Tube ({ name }: { name: string }): VNode {
 
 function Jobs ({ tube }: { tube: TubeDetails }): VNode {
   const { query, change, hrefWith } = useAddress()
-  const state = stateOrder.find(state => state === query.state) as Job['state'] | undefined
+  const state = (['ready', 'reserved', 'delayed', 'buried'] as const).find(state => state === query.state)
   const jobs = usePolled(
     api('GET /tubes/:tube/jobs', {
       tube: tube.name,

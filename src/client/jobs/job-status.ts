@@ -1,0 +1,52 @@
+/** How far a job has come, and its result. */
+import { jobOutcomes, jobStates, type jobStatus } from '../../protocol/jobs.ts'
+import type { ReadOf } from '../../protocol/schema.ts'
+
+export type JobState = typeof jobStates[number]
+export type JobOutcome = NonNullable<typeof jobOutcomes[number]>
+/** What a client that waits for a job is told. Only `pending` lets it wait on. */
+export type Verdict = 'pending' | 'done' | 'buried' | 'failed' | 'cancelled' | 'unknown'
+
+export interface JobStatus {
+  readonly id: number
+  /** Empty if the job is unknown. */
+  readonly tube: string
+  /** A job is `unknown` if it never existed, has ended without being kept, has expired, or may not be read. */
+  readonly state: JobState | 'unknown'
+  readonly verdict: Verdict
+  /** Undefined if the job has no result, or an empty one. */
+  readonly result: Uint8Array | undefined
+  readonly resultDropped: boolean
+  readonly progress: Uint8Array | undefined
+  readonly lastError: string | undefined
+}
+
+export function statusOf (job: ReadOf<typeof jobStatus>): JobStatus {
+  const state = jobStates[job.state] ?? 'unknown'
+  return {
+    id: job.id,
+    tube: job.tube,
+    state,
+    verdict: verdictOf(state, jobOutcomes[job.outcome]),
+    result: job.result?.length ? job.result : undefined,
+    resultDropped: job.resultDropped,
+    progress: job.progress?.length ? job.progress : undefined,
+    lastError: job.lastError || undefined
+  }
+}
+
+function verdictOf (state: JobStatus['state'], outcome: JobOutcome = 'completed'): Verdict {
+  switch (state) {
+    case 'ready':
+    case 'delayed':
+    case 'reserved':
+    case 'blocked':
+      return 'pending'
+    case 'done':
+      return outcome === 'completed' ? 'done' : outcome
+    case 'buried':
+    case 'failed':
+    case 'unknown':
+      return state
+  }
+}

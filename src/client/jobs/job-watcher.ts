@@ -1,0 +1,167 @@
+/**
+ * Waits for any number of jobs to settle, over one connection of its own. The leader keeps the awaited ids under a
+ * token, so each id is sent once. A request that adds ids also makes the leader respond to the one before it, so at
+ * most two are in flight. After any failure the connection is closed, and all ids are sent again with a new token.
+ */
+import { systemClock } from '../../base/clock.ts'
+import { cryptoRandom, uint53 } from '../../base/prng.ts'
+import { jobWait } from '../../protocol/apis/job-wait.ts'
+import { requestJobsMax } from '../../protocol/jobs.ts'
+import type { Cluster } from '../cluster/cluster.ts'
+import type { Connection } from '../cluster/connection.ts'
+import { check } from '../errors/broker-error.ts'
+import type { JobRequests } from './job-requests.ts'
+import { type JobStatus, statusOf } from './job-status.ts'
+import { JobWaits } from './job-waits.ts'
+
+/** The leader forgets an idle token after twice this time. */
+const idleMsMax = 5000
+
+interface Waiter {
+  readonly resolve: (status: JobStatus) => void
+  readonly reject: (error: unknown) => void
+}
+
+/** The state that the leader shares under one token. */
+interface Watch {
+  readonly connection: Connection
+  readonly token: number
+  isNew: boolean
+  /** The changes that the leader has not been sent yet. */
+  readonly added: Set<number>
+  readonly removed: Set<number>
+  /** The oldest request comes first. One that has failed stays, so that the next round reports its error. */
+  readonly inFlight: Array<Promise<void>>
+  respondedMs: number
+}
+
+export class JobWatcher {
+  readonly #cluster: Cluster
+  readonly #requests: JobRequests
+  /** A pool apart from that of reserves, because the connection may go back with a request in flight. */
+  readonly #connections: JobWaits
+  readonly #waiters = new Map<number, Set<Waiter>>()
+  #watch: Watch | undefined
+  #isRunning = false
+  #isFlushDue = false
+
+  constructor (cluster: Cluster, requests: JobRequests) {
+    this.#cluster = cluster
+    this.#requests = requests
+    this.#connections = new JobWaits(cluster)
+  }
+
+  /** Resolves with the status of the settled job, or with undefined once the signal is aborted. */
+  wait (id: number, signal: AbortSignal): Promise<JobStatus | undefined> {
+    return new Promise((resolve, reject) => {
+      if (signal.aborted) return resolve(undefined)
+      const abort = (): void => {
+        this.#leave(id, waiter)
+        resolve(undefined)
+      }
+      const waiter: Waiter = {
+        resolve: status => {
+          signal.removeEventListener('abort', abort)
+          resolve(status)
+        },
+        reject: error => {
+          signal.removeEventListener('abort', abort)
+          reject(error)
+        }
+      }
+      signal.addEventListener('abort', abort, { once: true })
+      this.#join(id, waiter)
+    })
+  }
+
+  #join (id: number, waiter: Waiter): void {
+    const others = this.#waiters.get(id)
+    if (others !== undefined) return void others.add(waiter)
+    this.#waiters.set(id, new Set<Waiter>().add(waiter))
+    this.#watch?.added.add(id)
+    if (this.#isFlushDue) return
+    // All ids of this turn share a request.
+    this.#isFlushDue = true
+    setImmediate(() => {
+      this.#isFlushDue = false
+      if (!this.#isRunning) this.#run()
+      else if (this.#watch !== undefined) this.#sendAdded(this.#watch)
+    })
+  }
+
+  /** The leader learns of it with the next request, which is not sent for this alone. */
+  #leave (id: number, waiter: Waiter): void {
+    const waiters = this.#waiters.get(id)!
+    waiters.delete(waiter)
+    if (waiters.size > 0) return
+    this.#waiters.delete(id)
+    if (this.#watch?.added.delete(id) === false) this.#watch.removed.add(id)
+  }
+
+  /** Polls while any caller waits. It never rejects. */
+  async #run (): Promise<void> {
+    this.#isRunning = true
+    while (this.#waiters.size > 0) {
+      try {
+        await this.#connections.with(async connect => {
+          const options = { connect, needsLevel: true }
+          while (this.#waiters.size > 0) await this.#requests.withLeader(connection => this.#round(connection), options)
+        })
+      } catch (error) {
+        for (const waiters of this.#waiters.values()) for (const { reject } of waiters) reject(error)
+        this.#waiters.clear()
+        this.#watch = undefined
+      }
+    }
+    this.#isRunning = false
+  }
+
+  /** Resolves when the oldest request has its response. */
+  #round (connection: Connection): Promise<void> {
+    let watch = this.#watch
+    const isExpired = watch?.inFlight.length === 0 && systemClock.monotonicMs() - watch.respondedMs > idleMsMax
+    if (watch?.connection !== connection || isExpired) {
+      const token = uint53(cryptoRandom) || 1
+      const added = new Set(this.#waiters.keys())
+      watch = this.#watch = { connection, token, isNew: true, added, removed: new Set(), inFlight: [], respondedMs: 0 }
+    }
+    if (watch.inFlight.length === 0) this.#send(watch)
+    this.#sendAdded(watch)
+    return watch.inFlight[0]!
+  }
+
+  #sendAdded (watch: Watch): void {
+    if (watch.inFlight.length === 1 && watch.added.size > 0) this.#send(watch)
+  }
+
+  #send (watch: Watch): void {
+    const { connection, token, isNew, inFlight } = watch
+    watch.isNew = false
+    const removedIds = takeFrom(watch.removed)
+    // An id may be in both sets, and its removal must not come second.
+    const ids = watch.removed.size === 0 ? takeFrom(watch.added) : []
+    // Each poll is shorter than the response timeout, so that only a frozen broker causes a timeout.
+    const maxWaitMs = Math.ceil(Math.min(this.#cluster.responseTimeoutMs / 2, 60_000))
+    const request = connection.request(jobWait, 0, { token, isNew, removedIds, ids, maxWaitMs }).then(response => {
+      check(response.errorCode, response.errorMessage)
+      inFlight.shift()
+      watch.respondedMs = systemClock.monotonicMs()
+      for (const job of response.jobs) this.#settle(statusOf(job))
+    })
+    request.catch(() => connection.close())
+    inFlight.push(request)
+  }
+
+  #settle (status: JobStatus): void {
+    for (const { resolve } of this.#waiters.get(status.id) ?? []) resolve(status)
+    this.#waiters.delete(status.id)
+  }
+}
+
+/** Removes as many ids as fit into a request. */
+function takeFrom (ids: Set<number>): number[] {
+  const taken = ids.values().take(requestJobsMax).toArray()
+  if (taken.length === ids.size) ids.clear()
+  else for (const id of taken) ids.delete(id)
+  return taken
+}

@@ -1,0 +1,40 @@
+/**
+ * Asks a broker for the cluster's feature level before the first request that needs results, flows or limits. An older
+ * broker would close the connection on such a request, and leave the outcome of the other puts on it unknown.
+ */
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { levelFeature, schedulesLevel } from '../../base/versions.ts'
+import { apiVersions } from '../../protocol/apis/api-versions.ts'
+import { jobLevelProblem } from '../../protocol/jobs.ts'
+import type { Connection } from '../cluster/connection.ts'
+import { BrokerError } from '../errors/broker-error.ts'
+
+export class LevelProbes {
+  readonly #levels = new WeakMap<Connection, number>()
+  readonly #inFlight = new WeakMap<Connection, Promise<void>>()
+
+  inFlight (connection: Connection): Promise<void> | undefined {
+    return this.#inFlight.get(connection)
+  }
+
+  /** Returns undefined if the level is known to suffice. A lower one is asked for again, as an upgrade raises it. */
+  start (connection: Connection): Promise<void> | undefined {
+    if ((this.#levels.get(connection) ?? 0) >= schedulesLevel) return undefined
+    const probe = this.#inFlight.get(connection) ??
+      this.#probe(connection).finally(() => this.#inFlight.delete(connection))
+    this.#inFlight.set(connection, probe)
+    return probe
+  }
+
+  /** @throws BrokerError  UNSUPPORTED_VERSION */
+  check (connection: Connection): void {
+    const problem = jobLevelProblem(this.#levels.get(connection) ?? 0)
+    if (problem !== undefined) throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, problem)
+  }
+
+  async #probe (connection: Connection): Promise<void> {
+    const software = { clientSoftwareName: 'ringmq', clientSoftwareVersion: '1' }
+    const { finalizedFeatures } = await connection.request(apiVersions, 3, software)
+    this.#levels.set(connection, finalizedFeatures.find(({ name }) => name === levelFeature)?.maxVersionLevel ?? 0)
+  }
+}

@@ -1,0 +1,29 @@
+/** Describes the limits of a tube in words. */
+import { spanAsText } from '../../base/text/span.ts'
+import type { TubeCounts, TubeLimits } from './job-client.ts'
+
+export function limitsAsText ({ concurrency, keyConcurrency, rate, perMs, burst, attemptsMax }: TubeLimits): string {
+  return [
+    concurrency > 0 && `concurrency ${concurrency}`,
+    keyConcurrency > 0 && `key concurrency ${keyConcurrency}`,
+    rate > 0 && `rate ${rate}/${spanAsText(perMs)}`,
+    burst > 0 && burst !== rate && `burst ${burst}`,
+    attemptsMax > 0 && `attempts ${attemptsMax}`
+  ].filter(Boolean).join(', ')
+}
+
+/** Returns the limit that holds the tube's ready jobs back, or undefined if none does. */
+export function holdAsText ({ heldBy, limits }: TubeCounts): string | undefined {
+  if (limits === null) return undefined
+  switch (heldBy) {
+    case 'concurrency':
+      return `the tube has reached its concurrency of ${limits.concurrency}`
+    case 'keyConcurrency':
+      return `each of their keys has reached the key concurrency of ${limits.keyConcurrency}`
+    case 'rate':
+      return `the tube has reached its rate of ${limits.rate} in ${spanAsText(limits.perMs)}`
+    case 'pause':
+    case undefined:
+      return undefined
+  }
+}

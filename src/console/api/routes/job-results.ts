@@ -1,0 +1,81 @@
+/** The routes for the flows, statuses, results and progress of jobs. */
+import * as v from 'valibot'
+import { flattenFlow, type FlowNode } from '../../../client/jobs/flow-tree.ts'
+import type { JobStatus } from '../../../client/jobs/job-status.ts'
+import type { Door } from '../../door.ts'
+import { attachment, bytesFrom, showBytes, type Showing } from '../bytes.ts'
+import { invalid, notFound } from '../problem.ts'
+import { route } from '../route.ts'
+import * as schemas from '../schemas/jobs.ts'
+import { changeJob, hasQueue, unknownJob } from '../survey/jobs.ts'
+
+const childSchema = v.strictObject(schemas.flowJob)
+
+export const jobResultRoutes = [
+  route(schemas.putFlow, async ({ jobs }, { body: { onChildFailure, ownId, ...root } }) => {
+    const flow = flattenFlow(root, onChildFailure, {
+      read: (node, path) => path === '' ? flowNode(root, ownId) : flowNode(checkChild(node, path)),
+      errorOf: invalid
+    })
+    return (await jobs.put(flow)).at(-1)!
+  }),
+
+  route(schemas.getStatus, async (door, { params: { id }, query }) => {
+    return showStatus(await requireStatus(door, id, query.wait), query)
+  }),
+
+  route(schemas.listChildren, async (door, { params: { id }, query }) => {
+    const after = Number(query.cursor ?? 0)
+    if (!Number.isSafeInteger(after) || after < 0) throw invalid('cursor is not that of a previous page')
+    await requireStatus(door, id)
+    const { jobs, hasMore } = await door.jobs.childrenPage(id, after, query.limit)
+    const cursor = hasMore ? String(jobs.at(-1)!.id) : null
+    return { items: jobs.map(job => showStatus(job, query)), cursor, incomplete: [] }
+  }),
+
+  route(schemas.downloadResult, async (door, { params: { id } }) => {
+    const { verdict, result = new Uint8Array(), resultDropped } = await requireStatus(door, id)
+    if (verdict !== 'done') throw notFound(`job ${id} has no result: it is ${verdict}`)
+    if (resultDropped) throw notFound(`job ${id} is done, but its result could not be stored`)
+    return attachment(result, 'application/octet-stream', `result-${id}.bin`)
+  }),
+
+  route(schemas.putResult, async (door, { params: { id }, query: { token }, body }) => {
+    await changeJob(door, { id, token, to: 'deleted', value: body })
+  }),
+
+  route(schemas.putProgress, async (door, { params: { id }, query: { token }, body }) => {
+    await changeJob(door, { id, token, to: 'extended', value: body })
+  })
+]
+
+type FlowJob = v.InferOutput<typeof childSchema>
+
+function checkChild (node: unknown, path: string): FlowJob {
+  const result = v.safeParse(childSchema, node, { abortEarly: true })
+  if (result.success) return result.output
+  const [issue] = result.issues
+  throw invalid(`${`${path}${v.getDotPath(issue) ?? ''}`.replace(/\.$/, '')}: ${issue.message}`)
+}
+
+function flowNode ({ body, delay, ttr, keep, children, ...job }: FlowJob, uniqueId?: string): FlowNode {
+  const bytes = Buffer.from(bytesFrom(body)!)
+  return { job: { ...job, body: bytes, delayMs: delay, ttrMs: ttr, keepMs: keep || undefined, uniqueId }, children }
+}
+
+async function requireStatus (door: Door, id: number, waitMs = 0): Promise<JobStatus> {
+  if (!await hasQueue(door)) throw unknownJob(id)
+  const settled = waitMs === 0
+    ? undefined
+    : await door.jobs.wait(id, AbortSignal.any([door.signal, AbortSignal.timeout(waitMs)]))
+  const status = settled ?? (await door.jobs.statuses([id]))[0]!
+  if (status.state === 'unknown') throw unknownJob(id)
+  return status
+}
+
+const showStatus = ({ result, progress, lastError, ...job }: JobStatus, showing: Showing): schemas.JobStatus => ({
+  ...job,
+  result: result === undefined ? null : showBytes(result, showing),
+  progress: progress === undefined ? null : showBytes(progress, showing),
+  lastError: lastError ?? null
+})

@@ -1,0 +1,34 @@
+/** Finds and changes a job on behalf of a route, and explains why that has failed. */
+import { jobsTopic } from '../../../base/domain/internal-topics.ts'
+import type { JobToFinish, SeenJob } from '../../../client/jobs/job-client.ts'
+import { whyUnchanged } from '../../../client/jobs/unchanged-job.ts'
+import type { Door } from '../../door.ts'
+import { conflict, notFound } from '../problem.ts'
+import { explainDenial } from './rights.ts'
+import { Survey } from './survey.ts'
+
+/** The first job request would create the queue's topic. */
+export async function hasQueue (door: Door): Promise<boolean> {
+  const survey = new Survey(door)
+  const exists = await survey.mayHave('jobs', jobsTopic)
+  survey.requireComplete()
+  return exists
+}
+
+export const unknownJob = (id: number): Error =>
+  notFound(`there is no job ${id}: it is finished, or you lack Read on its tube`)
+
+export async function requireJob (door: Door, id: number): Promise<SeenJob> {
+  const job = await hasQueue(door) ? await door.jobs.find(id) : undefined
+  if (job === undefined) throw unknownJob(id)
+  return job
+}
+
+export async function changeJob (door: Door, change: JobToFinish): Promise<void> {
+  const { id, token, to } = change
+  const [result] = await door.jobs.finish([change])
+  if (result!.isDone) return
+  const job = await requireJob(door, id)
+  if (token === 0) await explainDenial(door, to === 'deleted' ? 'Delete' : 'Alter', 'tube', job.tube)
+  throw conflict('NOT_RESERVED', whyUnchanged(id, job, token))
+}

@@ -1,0 +1,46 @@
+/** Collects the calls of one event loop turn, so that they share one request. */
+
+interface Call<In, Out> {
+  readonly input: In
+  readonly resolve: (output: Out) => void
+  readonly reject: (error: unknown) => void
+}
+
+const callsMax = 1000
+const bytesMax = 4 * 2 ** 20
+
+export class TurnBatch<In, Out> {
+  readonly #send: (inputs: In[]) => Promise<readonly Out[]>
+  #calls: Array<Call<In, Out>> = []
+  #bytes = 0
+
+  /** @param send  returns an output for each input, in their order; its error fails all calls of the batch */
+  constructor (send: (inputs: In[]) => Promise<readonly Out[]>) {
+    this.#send = send
+  }
+
+  add (input: In, bytes = 0): Promise<Out> {
+    return new Promise((resolve, reject) => {
+      this.#calls.push({ input, resolve, reject })
+      this.#bytes += bytes
+      if (this.#calls.length === 1) setImmediate(() => this.flush())
+      else if (this.#calls.length === callsMax || this.#bytes >= bytesMax) this.flush()
+    })
+  }
+
+  /** Sends the collected calls now. */
+  flush (): void {
+    if (this.#calls.length === 0) return
+    const calls = this.#calls
+    this.#calls = []
+    this.#bytes = 0
+    this.#send(calls.map(({ input }) => input)).then(
+      outputs => {
+        for (const [index, { resolve }] of calls.entries()) resolve(outputs[index]!)
+      },
+      error => {
+        for (const { reject } of calls) reject(error)
+      }
+    )
+  }
+}

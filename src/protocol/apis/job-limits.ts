@@ -1,0 +1,13 @@
+/** Replaces all limits of a tube, which need not exist. `jobTubes` reads them. */
+import { defineApi } from '../api.ts'
+import { jobsError, tubeLimits } from '../jobs.ts'
+import { string } from '../schema.ts'
+
+export const jobLimits = defineApi({
+  key: 10046,
+  name: 'jobLimits',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: { tube: string(), ...tubeLimits },
+  response: jobsError
+})
