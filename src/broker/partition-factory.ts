@@ -4,7 +4,9 @@ import type { TubeRights } from '../actors/jobs/job-access.ts'
 import { jobLimitsOf } from '../actors/jobs/job-limits.ts'
 import type { PendingJobs } from '../actors/jobs/pending-jobs.ts'
 import { nothingPending } from '../actors/pending/pending-messages.ts'
+import type { ScheduleSupport } from '../actors/pending/pending.ts'
 import { readsOf } from '../actors/pending/reads.ts'
+import type { Schedules } from '../actors/pending/schedules/schedules.ts'
 import type { TurnShare } from '../actors/pending/turn-share.ts'
 import { deliveryShare } from './delivery-share.ts'
 import { GuardedDate } from '../actors/timing-wheel/guarded-date.ts'
@@ -22,6 +24,7 @@ import { partitionConfig } from './partition-config.ts'
 import { type Clock, ManualClock } from '../base/clock.ts'
 import { heldBy, isInternal, jobsTopic } from '../base/domain/internal-topics.ts'
 import type { RandomSource } from '../base/prng.ts'
+import type { ZoneTable } from '../base/timing/zones.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { LostLeaders } from './log-lines/lost-leaders.ts'
 import type { Effect } from '../base/effect.ts'
@@ -64,6 +67,8 @@ export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly leaders: LostLeaders
   readonly coordinators: () => Promise<typeof Coordinators>
   readonly pendingJobs: () => Promise<typeof PendingJobs>
+  readonly schedules: () => Promise<typeof Schedules>
+  readonly zones?: ZoneTable | undefined
   /** The cluster's feature level; 0 until this thread knows it. */
   readonly featureLevel: () => number
   /** Undefined if security is off. */
@@ -79,6 +84,8 @@ export class PartitionFactory {
   readonly #shards = new Set<Shard>()
   /** Loaded with the first shard. */
   #coordinators!: typeof Coordinators
+  /** Loaded when a partition first needs it. */
+  #Schedules: typeof Schedules | undefined
   readonly #stalls: StallWatch
   /** Limits the share of each turn that deliveries of pending messages take. */
   readonly #share: TurnShare
@@ -146,8 +153,21 @@ export class PartitionFactory {
     row.set(metrics.pendingBytes, sum.bytes)
     row.set(metrics.pendingKeptBytes, sum.keptBytes)
     row.set(metrics.transactionsHanging, sum.hanging)
+    this.#measureSchedules(dateMs)
     this.#measureTransactions()
     measureCompaction(row, this.#open.values().map(({ actor }) => actor))
+  }
+
+  #measureSchedules (dateMs: number): void {
+    const { metrics: row } = this.#options
+    let [count, nextTickMs] = [0, dateMs]
+    for (const { actor } of this.#Schedules === undefined ? [] : this.#open.values()) {
+      const status = actor instanceof Partition ? actor.scheduleStatus : undefined
+      count += status?.count ?? 0
+      nextTickMs = Math.min(nextTickMs, status?.nextTickMs ?? Infinity)
+    }
+    row.set(metrics.schedules, count)
+    row.set(metrics.scheduleOverdueSeconds, (dateMs - nextTickMs) / 1000)
   }
 
   #measureTransactions (): void {
@@ -289,6 +309,7 @@ export class PartitionFactory {
         move: thread => this.#move(topicId, partition, thread),
         wheel: wheelId(context.threads, context.thread),
         clockJump: now => this.date.unconfirmedJump(now),
+        schedules: this.#scheduleSupportOf(spec),
         reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),
         share: this.#share,
         leaders: networkId(context.thread),
@@ -392,6 +413,29 @@ export class PartitionFactory {
       accepting: () => {
         row.add(metrics.refusingPartitions, -1)
         logger.info({ topic, partition }, 'partition accepts writes again')
+      }
+    }
+  }
+
+  #scheduleSupportOf ({ topic, partition }: PartitionSpec): ScheduleSupport {
+    const { schedules, zones, logger, metrics: row } = this.#options
+    return {
+      loaded: () => this.#Schedules,
+      load: async () => {
+        try {
+          this.#Schedules = await schedules()
+        } catch (error) {
+          logger.error({ topic, partition, error }, 'cannot load the code that runs schedules; restart the broker')
+        }
+      },
+      zones,
+      events: {
+        ticked: (runs, droppedTicks) => {
+          row.add(metrics.scheduleRuns, runs)
+          row.add(metrics.scheduleDroppedTicks, droppedTicks)
+        },
+        warn: (schedule, problem) =>
+          logger.warn({ topic, partition, schedule, problem }, 'schedule may run at wrong times')
       }
     }
   }

@@ -3,10 +3,12 @@
  * logging. The production ports are created here. A simulator passes its own and runs the same code on them.
  */
 import type { PendingJobs } from '../actors/jobs/pending-jobs.ts'
+import type { Schedules } from '../actors/pending/schedules/schedules.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { openLog, type LogOutput } from '../base/logging/logger.ts'
 import { MetricRow } from '../base/metrics/metrics.ts'
 import { cryptoRandom, type RandomSource } from '../base/prng.ts'
+import type { ZoneTable } from '../base/timing/zones.ts'
 import type { PeerCalls as PeerCallsPort } from '../discovery/peer-calls.ts'
 import { Descriptors } from '../disk/descriptors.ts'
 import { diskQuotas, RealDisk, type Disk } from '../disk/disk.ts'
@@ -43,6 +45,8 @@ export type Decompress = (codec: number, bytes: Uint8Array, bytesMax: number) =>
 
 export interface ReactorPorts {
   readonly clock: Clock
+  /** The time zones of schedules; those of Node.js by default. */
+  readonly zones?: ZoneTable | undefined
   readonly random: RandomSource
   readonly disk: Disk
   /** Whether other threads see the same disk, so that large scans can be offloaded to them. */
@@ -72,6 +76,7 @@ export interface ReactorPorts {
   controlActors(): Promise<typeof ControlActors>
   readonly coordinators: () => Promise<typeof Coordinators>
   readonly pendingJobs: () => Promise<typeof PendingJobs>
+  readonly schedules: () => Promise<typeof Schedules>
   /** Calls back every `periodMs`, until the returned function is called. The timer does not keep the process alive. */
   every(periodMs: number, callback: () => void): () => void
   sleep(delayMs: number): Promise<void>
@@ -135,6 +140,7 @@ export function nodePorts (
     controlActors: async () => await import('./control-actors.ts'),
     coordinators: loadLate(async () => await import('./coordinator-shards.ts')),
     pendingJobs: loadLate(async () => (await import('../actors/jobs/pending-jobs.ts')).PendingJobs),
+    schedules: loadLate(async () => (await import('../actors/pending/schedules/schedules.ts')).Schedules),
     every: (periodMs, callback) => {
       const timer = setInterval(callback, periodMs).unref()
       return () => clearInterval(timer)

@@ -252,6 +252,8 @@ class Reactor {
       every: ports.every,
       coordinators: ports.coordinators,
       pendingJobs: ports.pendingJobs,
+      schedules: ports.schedules,
+      zones: ports.zones,
       featureLevel,
       tubeRights: config.securityMode === 'off' ? undefined : tubeRights(() => this.#gateway)
     })

@@ -64,8 +64,12 @@ export type {
   DelayedStatsOptions,
   DelayLevel,
   DelayOptions,
-  ListOptions
+  ListOptions,
+  ListSchedulesOptions
 } from './delayed/delayed-producer.ts'
+export type { ScheduleTiming } from './schedule-timing.ts'
+export type { Schedule, ScheduleName, ScheduleTick } from './schedules/schedule.ts'
+export type { Timing } from '../base/timing/timing.ts'
 export type {
   CommitEvent,
   ConnectionEvent,

@@ -17,6 +17,7 @@ import { OrderedWork } from './consumer/ordered-work.ts'
 import { BatchWork } from './consumer/batch-work.ts'
 import { runOutsideSpans } from './tracing/spans.ts'
 import { TopicReading, type TopicReadingOptions } from './reader/topic-reading.ts'
+import { MessageSchedules } from './schedules/message-schedules.ts'
 import { TableFollower, type TableFollowerOptions } from './table/table-follower.ts'
 import { TopicRouter } from './cluster/topic-router.ts'
 import { TransactionParts } from './half/transaction-parts.ts'
@@ -62,6 +63,7 @@ export function clientOn (cluster: Cluster, handlers = new Runs('client')): Open
     delayed: {
       writer: new DelayedWriter(router, admission, delayedProduce),
       messages,
+      schedules: new MessageSchedules(router, admission),
       reports: new DelayedReports(router, admission),
       outcomes: new OutcomeWatch(router, admission.closing)
     },

@@ -10,7 +10,15 @@ import { RingMQError } from '../client/errors/error.ts'
 import type { Finished, JobClient, JobToFinish } from '../client/jobs/job-client.ts'
 import { sleep } from '../client/timers.ts'
 import { countsOf, seen, stored, storedChild, storedLimits, storedStatus, tubeOf } from './broker-jobs.ts'
-import type { ChildFailurePolicy, NewFlowJob, StoredChild, StoredLimits, StoredStatus } from './storage-features.ts'
+import type {
+  ChildFailurePolicy,
+  NewFlowJob,
+  NewSchedule,
+  SeenSchedule,
+  StoredChild,
+  StoredLimits,
+  StoredStatus
+} from './storage-features.ts'
 import type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from './storage.ts'
 import { TurnBatch } from './turn-batch.ts'
 
@@ -190,6 +198,26 @@ export class BrokerStorage implements JobStorage {
   async limits (topic: string): Promise<StoredLimits> {
     const [tube] = await this.#request(async client => await client.tubes(tubeOf(topic)))
     return tube?.limits == null ? {} : storedLimits(tube.limits)
+  }
+
+  async setSchedule ({ name, job: { topic, ...job }, timing }: NewSchedule): Promise<void> {
+    const scheduled = { ...job, tube: tubeOf(topic) }
+    await this.#request(async client => await client.schedules.set(name, scheduled, timing), { full: fullErrors })
+  }
+
+  async deleteSchedule (name: string): Promise<boolean> {
+    return await this.#request(async client => await client.schedules.delete(name))
+  }
+
+  async listSchedules (): Promise<SeenSchedule[]> {
+    const schedules = await this.#request(async client => await client.schedules.list())
+    return schedules.map(({ name, tube, timing, nextRuns, droppedTicks }) => ({
+      name,
+      topic: tube,
+      timing,
+      nextTickMs: nextRuns[0]!.at.getTime(),
+      droppedTicks
+    }))
   }
 
   async #finish (job: JobToFinish, topic: string): Promise<boolean> {

@@ -28,6 +28,8 @@ const numberTags = {
   onChildFailure: 15,
   /** How a job that is done has ended. */
   outcome: 16,
+  /** The tick of a schedule's last run. */
+  lastTickMs: 20,
   /** Where a compressed body lies in its pack, see packs.ts. */
   pack: 26
 } as const

@@ -79,6 +79,9 @@ import { ownAcls } from './apis/own-acls.ts'
 import { produce } from './apis/produce.ts'
 import { saslAuthenticate } from './apis/sasl-authenticate.ts'
 import { saslHandshake } from './apis/sasl-handshake.ts'
+import { scheduleDelete } from './apis/schedule-delete.ts'
+import { scheduleList } from './apis/schedule-list.ts'
+import { scheduleSet } from './apis/schedule-set.ts'
 import { securityStatus } from './apis/security-status.ts'
 import { syncGroup } from './apis/sync-group.ts'
 import { testWebhooks } from './apis/test-webhooks.ts'
@@ -153,6 +156,9 @@ export const apis = {
   delayedReschedule,
   delayedList,
   halfState,
+  scheduleSet,
+  scheduleDelete,
+  scheduleList,
   jobPut,
   jobReserve,
   jobFinish,

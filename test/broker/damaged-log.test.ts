@@ -79,6 +79,7 @@ async function made (
     },
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     logs,
+    schedules: async () => (await import('../../src/actors/pending/schedules/schedules.ts')).Schedules,
     coordinators: async () => await import('../../src/broker/coordinator-shards.ts'),
     metrics: { add: () => {}, set: () => {} },
     logger: { ...quiet, error: (_fields: unknown, text: string) => told.push(text) },

@@ -26,6 +26,7 @@ import {
   type ReactorSpec
 } from '../../src/broker/actor-specs.ts'
 import { PendingJobs } from '../../src/actors/jobs/pending-jobs.ts'
+import { Schedules } from '../../src/actors/pending/schedules/schedules.ts'
 import * as controlActors from '../../src/broker/control-actors.ts'
 import * as coordinators from '../../src/broker/coordinator-shards.ts'
 import { openPeers } from '../../src/broker/open-peers.ts'
@@ -358,6 +359,7 @@ export class SimBroker {
       controlActors: async () => controlActors,
       coordinators: async () => coordinators,
       pendingJobs: async () => PendingJobs,
+      schedules: async () => Schedules,
       every: (periodMs, callback) => {
         let cancel = (): void => {}
         const again = (): void => {

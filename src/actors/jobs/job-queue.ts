@@ -31,6 +31,7 @@ import { JobEntries } from './job-entries.ts'
 import { JobHistories } from './job-histories.ts'
 import { type JobLimits, jobLimitsOf } from './job-limits.ts'
 import { JobResponses } from './job-responses.ts'
+import { JobRuns } from './job-runs.ts'
 import { JobViews } from './job-views.ts'
 import { Kicks } from './kicks.ts'
 import { LimitRows } from './limit-rows.ts'
@@ -86,6 +87,7 @@ export interface JobQueueOptions extends JobSettings, Pick<NewJobsOptions, 'repl
 export class JobQueue {
   /** The store reports the changes of its rows to this. */
   readonly placement: Placement
+  readonly runs: JobRuns
   readonly #replica: PendingReplica
   readonly #busy: BusyRows
   readonly #access: JobAccess
@@ -164,6 +166,7 @@ export class JobQueue {
       respond: (put, out) => this.#respondToPut(put, out),
       reject: (request, errorCode, out) => responses.reject(request, errorCode, out)
     })
+    this.runs = new JobRuns({ ...parts, state, newJobs: this.#newJobs })
     const pauses = this.#pauses = new Pauses({
       ...parts,
       newJobs: this.#newJobs,

@@ -23,6 +23,7 @@ export const atOnce = 0
 const entryBytes = 64
 const nothing: readonly never[] = []
 const noBody = new Uint8Array(0)
+const anyRun: NewJob = { tube: '', priority: 0, delayMs: 0, ttrMs: 0, ownId: 'any', body: noBody }
 
 type Setting = Pick<Columns, 'state' | 'due' | 'optional'>
 
@@ -142,6 +143,28 @@ export class NewJobs {
 
   #exists ({ tube, ownId }: NewJob): boolean {
     return ownId !== '' && this.#options.rows().jobs!.findByKey(tube, ownId) !== -1
+  }
+
+  /** Whether the limits allow one more job with an idempotency key, in a tube and with a key that exist. */
+  get hasRoom (): boolean {
+    return this.#limitError([anyRun], 0) === ErrorCode.NONE
+  }
+
+  /**
+   * Counts a job that a schedule puts in a batch of its own, and takes its idempotency key.
+   * @returns a function to call once the store has applied that batch, or undefined if the key is taken
+   */
+  admit (tube: string, idempotencyKey: string): (() => void) | undefined {
+    const key = scopedKey(tube, idempotencyKey)
+    if (this.#waiting.has(key) || this.#options.rows().jobs!.findByKey(tube, idempotencyKey) !== -1) return undefined
+    const waiting: Array<() => void> = []
+    this.#waiting.set(key, waiting)
+    this.#count++
+    return () => {
+      this.#count--
+      this.#waiting.delete(key)
+      for (const again of waiting) again()
+    }
   }
 
   /** Returns an upper bound: a new tube is counted again if its jobs are not adjacent in the request. */

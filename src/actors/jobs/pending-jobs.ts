@@ -7,6 +7,7 @@ import type { Outbox } from '../../runtime/actor.ts'
 import { Pending, type PendingOptions } from '../pending/pending.ts'
 import type { PendingRetry } from '../pending/row-bodies.ts'
 import { type JobEvent, JobQueue, type JobQueueOptions, type QueueCounts } from './job-queue.ts'
+import type { JobRuns } from './job-runs.ts'
 import { isJobMessage, reject, type JobMessage } from './messages.ts'
 
 export class PendingJobs extends Pending {
@@ -105,6 +106,10 @@ export class PendingJobs extends Pending {
     const { placement } = this.#queue
     this.moveRows({ canMove: row => placement.canMove(row), moved: (from, to) => placement.moved(from, to) }, out)
     placement.shrunk()
+  }
+
+  protected scheduleRuns (): JobRuns {
+    return this.#queue.runs
   }
 
   protected override stop (out: Outbox): void {

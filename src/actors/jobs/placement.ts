@@ -173,7 +173,8 @@ export class Placement {
   /** Whether the store may give a row another number. It may if only a heap refers to the row by its number. */
   canMove (row: number): boolean {
     if (!this.#isComplete) return this.#placedEnd === 0
-    if (this.#options.rows().state(row) === RowState.limits) return true
+    const state = this.#options.rows().state(row)
+    if (state === RowState.limits || state === RowState.schedule) return true
     return this.#options.tubes().isInOrder(row) && !this.#options.views.isReading
   }
 

@@ -7,8 +7,10 @@ import type { ActorId } from '../../base/domain/ids.ts'
 import type { Codec } from '../../record/compression.ts'
 import type { DedupConfig } from './deduplication.ts'
 import type { HalfPoll, HalfPollEnd, PendingRequest } from './pending-messages.ts'
+import type { ScheduleRequest } from './schedule-messages.ts'
 
 export type * from './pending-messages.ts'
+export type * from './schedule-messages.ts'
 
 /**
  * Appends one record batch. The reply, {@link Appended}, is sent once the batch is committed (`acks` -1), once it is on
@@ -285,6 +287,7 @@ export type PartitionRequest =
   AbortTransaction |
   DescribeLog |
   PendingRequest |
+  ScheduleRequest |
   HalfPoll |
   HalfPollEnd
 
@@ -293,6 +296,7 @@ export type RequestWithReply = Exclude<PartitionRequest, Unwatch | HalfPollEnd>
 export const expectsReply = (request: PartitionRequest): request is RequestWithReply =>
   request.kind !== 'unwatch' && request.kind !== 'half-poll-end'
 
+const noSchedules = { kind: 'schedules-found', errorMessage: null, schedules: [], hasMore: false }
 /** The reply fields, besides the error code, for each kind of rejected request. */
 const rejections = {
   append: { kind: 'appended', baseOffset: -1, logAppendTimeMs: -1, logStartOffset: -1 },
@@ -314,6 +318,9 @@ const rejections = {
     nextDueMs: -1,
     messages: []
   },
+  'set-schedule': noSchedules,
+  'delete-schedule': noSchedules,
+  'list-schedules': noSchedules,
   'half-list': { kind: 'half-listed', prepared: 0, inDoubt: 0, messages: [] },
   'half-poll': { kind: 'half-polled', messages: [], records: new Uint8Array(0) }
 }

@@ -13,7 +13,6 @@ import { PendingStatus } from '../../base/domain/pending-status.ts'
 import { featureRange, schedulesLevel } from '../../base/versions.ts'
 import { nextDue } from '../../pending/listing.ts'
 import { RowState } from '../../pending/rows.ts'
-import { PendingStore } from '../../pending/store.ts'
 import type { Outbox, Undeliverable } from '../../runtime/actor.ts'
 import {
   rejection,
@@ -22,7 +21,7 @@ import {
   type PendingRequest,
   type PendingTotals
 } from '../partition/messages.ts'
-import type { ClockJump, WheelDue } from '../timing-wheel/messages.ts'
+import type { WheelDue } from '../timing-wheel/messages.ts'
 import { Alarms } from './alarms.ts'
 import {
   Deliveries,
@@ -34,10 +33,11 @@ import {
 import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
 import { Intake, type IntakeLimits, type Taken } from './intake.ts'
 import { OverdueWatch } from './overdue.ts'
-import { Pending, type PendingOptions } from './pending.ts'
+import { noStore, Pending, type PendingOptions } from './pending.ts'
 import { Queries } from './queries.ts'
 import type { PendingSpaceRead } from './disk-space.ts'
 import type { PendingRetry } from './row-bodies.ts'
+import type { MessageRunsOptions } from './schedules/message-runs.ts'
 
 /** Resumes postponed work: the wheel was unreachable, or there were too many requests for one turn. */
 interface PendingAgain extends Message {
@@ -55,8 +55,6 @@ export type PendingEvent =
 /** The time to wait for a crashed timing wheel to restart, before the rows are registered with it again. */
 const wheelRestartMs = 1000
 const nextTurnMs = 1
-/** An empty store, for partitions that never had a pending message. */
-const noStore = new PendingStore(Infinity)
 
 export interface PendingSize {
   readonly messages: number
@@ -71,10 +69,6 @@ export const nothingPending: PendingSize = { messages: 0, inDoubt: 0, bytes: 0, 
 export type PendingMessagesOptions = PendingOptions & Omit<DeliveriesOptions, 'limits'> & {
   /** The thread's timing wheel. */
   readonly wheel: ActorId
-  /**
-   * Returns the clock jump that the wheel has not yet accepted at the monotonic time `now`. By default there is none.
-   */
-  readonly clockJump?: (now: number) => ClockJump | undefined
   /** Returns the cluster's feature level as this broker knows it. The default is the highest level. */
   readonly featureLevel?: () => number
   readonly limits: () => HalfLimits & IntakeLimits & DeliverySettings
@@ -112,9 +106,9 @@ export class PendingMessages extends Pending {
     const { log } = this.replica
     if (!this.isReady) return nothingPending
     const { rows } = this.store!
-    const { count: messages, bytes } = rows
+    const { count, bytes } = rows
     return {
-      messages,
+      messages: count - rows.countIn(RowState.schedule),
       inDoubt: rows.countIn(RowState.inDoubt),
       bytes,
       keptBytes: log.bytes - log.readableSegments.reduce((sum, { size }) => sum + size, 0)
@@ -257,6 +251,10 @@ export class PendingMessages extends Pending {
     this.#deliveries.forgetDue()
     this.#alarms.begin(out)
     this.#alarms.flush(out)
+  }
+
+  protected scheduleRuns (): MessageRunsOptions {
+    return this.#settings
   }
 
   protected override stop (out: Outbox): void {

@@ -10,11 +10,14 @@
  * repeats what an earlier leader has done.
  */
 import type { Message } from '../../base/effect.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Offset } from '../../base/domain/ids.ts'
 import type { PendingStatus } from '../../base/domain/pending-status.ts'
-import type { RowMover } from '../../pending/rows.ts'
-import type { PendingStore, RowsWatcher } from '../../pending/store.ts'
+import { type RowMover, RowState } from '../../pending/rows.ts'
+import { PendingStore, type RowsWatcher } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'
+import { rejection, type ScheduleRequest } from '../partition/messages.ts'
+import type { ClockJump } from '../timing-wheel/messages.ts'
 import { BusyRows } from './busy-rows.ts'
 import { Relocation, type RelocationMessage, type RelocationOptions } from './relocation.ts'
 import type { Taken } from './intake.ts'
@@ -22,12 +25,31 @@ import { KeptFiles } from './kept-files.ts'
 import { type ReplayMessage, LogReplay } from './log-replay.ts'
 import type { PendingReplica } from './ports.ts'
 import { DiskSpace, type DiskSpaceMessage } from './disk-space.ts'
+import type { ScheduleEvent, Schedules, SchedulesOptions, ScheduleStatus } from './schedules/schedules.ts'
+
+/** An empty store, for partitions that never had a row. */
+export const noStore = new PendingStore(Infinity)
+
+interface SchedulesLoaded extends Message {
+  readonly kind: 'schedules-loaded'
+}
+type ScheduleMessage = ScheduleRequest | ScheduleEvent | SchedulesLoaded
+
+/** What a thread provides for schedules. Most threads never have any, so their code is loaded on demand. */
+export interface ScheduleSupport extends Pick<SchedulesOptions, 'zones' | 'events'> {
+  readonly loaded: () => typeof Schedules | undefined
+  /** Never rejects. If the code cannot be loaded, it logs the reason. */
+  readonly load: () => Promise<void>
+}
 
 export interface PendingOptions extends RelocationOptions {
   /** The partition's state on every replica. `pendingFrom` is the offset at which the first row was put. */
   readonly state: { pendingFrom: Offset | undefined, bodiesFrom: number }
   /** Returns the wall-clock time at the monotonic time `now`, in milliseconds. */
   readonly wallMs: (now: number) => number
+  /** Returns the clock jump that the thread has not accepted yet at the time `now`. By default there is none. */
+  readonly clockJump?: (now: number) => ClockJump | undefined
+  readonly schedules?: ScheduleSupport
 }
 
 export abstract class Pending implements RowsWatcher {
@@ -52,6 +74,9 @@ export abstract class Pending implements RowsWatcher {
   #isReset = false
   /** Whether the row table is being shrunk, and more rows may have to be renumbered. */
   #isCompacting = false
+  /** Undefined unless this replica leads, and has schedules or requests for them. */
+  #schedules: Schedules | undefined
+  #hasLoadedSchedules = false
   /** The outbox that the store's callbacks use. */
   protected out!: Outbox
 
@@ -79,6 +104,8 @@ export abstract class Pending implements RowsWatcher {
   protected abstract progress (out: Outbox, now: number): void
   /** Calls {@link moveRows}, and updates whatever refers to rows by their numbers. */
   protected abstract compact (out: Outbox): void
+  /** Returns what the ticks of schedules store. */
+  protected abstract scheduleRuns (): SchedulesOptions['runs']
 
   // ---- what they share
 
@@ -94,7 +121,10 @@ export abstract class Pending implements RowsWatcher {
 
   /** Whether any rows have entries in flight, or are about to. */
   get isDelivering (): boolean {
-    return this.relocation.isRunning || this.busy.count > 0
+    return this.relocation.isRunning || this.busy.count > 0 || this.#schedules?.isBehind === true
+  }
+  get scheduleStatus (): ScheduleStatus | undefined {
+    return this.#schedules?.status
   }
   /** See {@link KeptFiles.needsSync}. */
   get needsSync (): boolean {
@@ -125,7 +155,7 @@ export abstract class Pending implements RowsWatcher {
 
   /** Handles a request or an event. Returns false if the message is for another component. */
   receive (message: Message, out: Outbox, now: number): boolean {
-    const event = message as ReplayMessage | RelocationMessage | DiskSpaceMessage
+    const event = message as ReplayMessage | RelocationMessage | DiskSpaceMessage | ScheduleMessage
     this.out = out
     switch (event.kind) {
       case 'pending-relocation-read':
@@ -141,6 +171,17 @@ export abstract class Pending implements RowsWatcher {
       case 'pending-rows-read':
       case 'pending-rows-step':
         this.replay?.received(event, out)
+        break
+      case 'set-schedule':
+      case 'delete-schedule':
+      case 'list-schedules':
+        this.#requestSchedules(event, out, now)
+        break
+      case 'schedules-time':
+      case 'schedule-bodies-read':
+        this.#schedules?.received(event, this.#guardedDateMs(now), out)
+        break
+      case 'schedules-loaded':
         break
       default:
         event satisfies never
@@ -178,7 +219,7 @@ export abstract class Pending implements RowsWatcher {
     if (store === undefined) return
     this.#keptFiles.release(store, isCompacted)
     if (this.#isCompacting) this.compact(out)
-    if (this.isReady) this.relocation.check(store, out)
+    if (this.isReady) this.relocation.check(store, out, isCompacted)
   }
 
   /** Releases the memory of an earlier burst. Call it periodically. */
@@ -210,6 +251,7 @@ export abstract class Pending implements RowsWatcher {
   async close (): Promise<void> {
     // Release the bytes that an unfinished relocation has reserved in the thread's limit on writes in flight.
     this.relocation.stop()
+    this.#schedules?.close()
     await this.replay?.close()
   }
 
@@ -226,11 +268,13 @@ export abstract class Pending implements RowsWatcher {
       this.begin(out)
     }
     this.progress(out, now)
+    if (this.#schedules !== undefined || this.store?.rows.countIn(RowState.schedule)) this.#advanceSchedules(out, now)
   }
 
   /** Discards all work in flight, because the leader was deposed or the store was reset. */
-  protected stop (_out: Outbox): void {
+  protected stop (out: Outbox): void {
     this.isReady = this.#isReset = false
+    this.#stopSchedules(out)
     this.#keptFiles.stop()
     this.relocation.stop()
     this.busy.clear()
@@ -245,5 +289,55 @@ export abstract class Pending implements RowsWatcher {
   /** Returns the wall-clock time in whole milliseconds, as batches store it. */
   protected dateMs (now: number): number {
     return Math.floor(this.#options.wallMs(now))
+  }
+
+  // ---- schedules
+
+  #requestSchedules (request: ScheduleRequest, out: Outbox, now: number): void {
+    const schedules = this.#openSchedules(out)
+    if (schedules === undefined) return out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
+    if (!schedules.request(request, out) || request.kind !== 'set-schedule') return
+    // The schedule may be the first row of this log.
+    this.#options.state.pendingFrom ??= this.replica.log.logEndOffset
+    this.advance(out, now)
+  }
+
+  #advanceSchedules (out: Outbox, now: number): void {
+    const schedules = this.#openSchedules(out)
+    if (schedules === undefined || (!this.isReady && this.replay !== undefined)) return
+    schedules.advance(this.#guardedDateMs(now), now, out)
+    if (schedules.isUnused) this.#stopSchedules(out)
+  }
+
+  /**
+   * Returns undefined unless this replica is an established leader and the code is loaded. Followers load it too,
+   * because an upgrade may have replaced the files by the time they lead.
+   */
+  #openSchedules (out: Outbox): Schedules | undefined {
+    const { replica, busy, space } = this
+    const { schedules: support, reads, share } = this.#options
+    if (support === undefined) return undefined
+    const Loaded = support.loaded()
+    if (Loaded === undefined && !this.#hasLoadedSchedules) {
+      this.#hasLoadedSchedules = true
+      out.effect({ run: post => void support.load().then(() => post<SchedulesLoaded>({ kind: 'schedules-loaded' })) })
+    }
+    if (Loaded === undefined || this.term === 0 || replica.role !== 'leader' || !replica.established) return undefined
+    return this.#schedules ??= new Loaded({
+      ...support,
+      ...{ replica, reads, share, busy, space },
+      store: () => this.store ?? noStore,
+      runs: this.scheduleRuns()
+    })
+  }
+
+  #stopSchedules (out: Outbox): void {
+    this.#schedules?.stop(out)
+    this.#schedules = undefined
+  }
+
+  /** A tick cannot be undone, so a clock that has jumped ahead counts only once the jump has lasted. */
+  #guardedDateMs (now: number): number {
+    return this.#options.clockJump?.(now)?.dateMs ?? this.dateMs(now)
   }
 }

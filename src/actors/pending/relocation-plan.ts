@@ -8,7 +8,7 @@
  * ```
  * At least one byte has died for each relocated byte, so relocation alone never makes the log grow.
  */
-import type { Rows } from '../../pending/rows.ts'
+import { type Rows, RowState } from '../../pending/rows.ts'
 import type { PendingLog } from './ports.ts'
 import type { DiskSpace } from './disk-space.ts'
 
@@ -30,14 +30,23 @@ export type RelocationSpace = Pick<DiskSpace, 'isShort' | 'floorBytes' | 'roundB
 
 /**
  * @param entryBytes  the size of a relocated message's entry, without its body
+ * @param isCompacted  whether the log is compacted, which it can be only up to the oldest body
  * @returns the exclusive end of each file in the run; empty if no run is worth relocating or space is insufficient
  */
-export function planRelocation (log: PendingLog, rows: Rows, space: RelocationSpace, entryBytes: number): number[] {
+export function planRelocation (
+  log: PendingLog,
+  rows: Rows,
+  space: RelocationSpace,
+  entryBytes: number,
+  isCompacted = false
+): number[] {
   const baseSlack = Math.min(slackBytesMax, slackSegmentsMax * log.config.segmentBytesMax)
   const slack = space.isShort ? Math.min(baseSlack, space.floorBytes / 8) : baseSlack
   const liveWeight = space.isShort ? 1 + 1 / livePerDeadMax : 2
   const { segments, logStartOffset } = log
   const { oldestSegment } = rows
+  // A schedule never ends, so it would hold back the compaction of a topic whose policy has changed for ever.
+  const movableEnd = isCompacted && rows.countIn(RowState.schedule) > 0 ? segments.at(-1)!.base : logStartOffset
   // The files that are about to be deleted may free enough space.
   if (space.isShort && oldestSegment !== segments[0]!.base) return []
   const ends: number[] = []
@@ -45,7 +54,7 @@ export function planRelocation (log: PendingLog, rows: Rows, space: RelocationSp
   let affordableCount = 0
   for (const [index, { base, size }] of segments.entries()) {
     const end = segments[index + 1]?.base ?? Infinity
-    if (end > logStartOffset) break
+    if (end > movableEnd) break
     // This file has no pending messages, and is deleted without a relocation.
     if (base < oldestSegment) continue
     const usage = rows.usageOf(base)

@@ -107,9 +107,9 @@ export class Relocation {
   }
 
   /** Starts to copy the pending messages out of old segments, if that frees enough space. Call it periodically. */
-  check (store: PendingStore, out: Outbox): void {
+  check (store: PendingStore, out: Outbox, isCompacted = false): void {
     if (this.isRunning || store.end < this.#appendedEnd || !this.#replica.canAppend) return
-    const ends = planRelocation(this.#replica.log, store.rows, this.#space, this.#entryBytes)
+    const ends = planRelocation(this.#replica.log, store.rows, this.#space, this.#entryBytes, isCompacted)
     if (ends.length === 0) return
     // If the previous round failed to empty the oldest segment, retry only that one. Segments are deleted oldest first,
     // so emptying later ones would free nothing.

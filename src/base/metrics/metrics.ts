@@ -298,6 +298,17 @@ export const metrics = {
     60,
     600
   ]),
+  schedules: gauge('schedules', 'Schedules of messages and jobs, in partitions that this broker leads'),
+  scheduleRuns: counter('schedule_runs_total', 'Ticks of schedules that stored a message or put a job'),
+  scheduleDroppedTicks: counter(
+    'schedule_dropped_ticks_total',
+    'Ticks of schedules that did not run, because they were missed or the last run had not ended'
+  ),
+  scheduleOverdueSeconds: gauge(
+    'schedule_overdue_seconds',
+    'How long the oldest due tick has waited, for example for a full disk or queue',
+    { isMax: true }
+  ),
   wheelEntries: gauge('timing_wheel_entries', 'Timers in the timing wheel', { perThread: true }),
 
   jobCommands: counters('job_commands_total', 'Commands from job queue clients, by name', 'command', jobCommands),

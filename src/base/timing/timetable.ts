@@ -96,6 +96,11 @@ export class Timetable {
     return Math.max(0, utcOffsetMs - this.#zone(dueMs))
   }
 
+  /** Returns the zone's UTC offset at a moment, or the position's if the zone table lacks the zone. */
+  utcOffsetAt (atMs: number, position: Position): number {
+    return this.#zone?.(atMs) ?? position.utcOffsetMs
+  }
+
   #after (sinceMs: number, storedOffsetMs: number): Position {
     const { cron, everyMs, offsetMs } = this.timing
     const zone = this.#zone ?? (() => storedOffsetMs)

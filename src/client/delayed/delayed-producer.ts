@@ -1,5 +1,6 @@
 /** The public API for delayed messages. It validates arguments, and the first call loads the implementation. */
 import { delayLevels } from '../../base/domain/delay-levels.ts'
+import { scheduleNameProblem } from '../../base/timing/timing.ts'
 import {
   allowedDuration,
   allowedMoment,
@@ -28,6 +29,9 @@ import { parseMessageId } from './message-id.ts'
 import type { OutcomeWatch } from './outcome-watch.ts'
 import { messageToSendProblem, namedPartition, produceFields } from '../producer/message-to-send.ts'
 import { type AnySerializers, checkSerializers, serialized, type SerializerOptions } from '../producer/serializers.ts'
+import { type ScheduleTiming, timingOf } from '../schedule-timing.ts'
+import type { MessageSchedules } from '../schedules/message-schedules.ts'
+import type { Schedule, ScheduleName } from '../schedules/schedule.ts'
 import { warnOnce } from '../warnings.ts'
 
 /** One of the predefined delays, given by its duration or by its level from 1 to 18. */
@@ -86,11 +90,18 @@ export interface DelayedStatsOptions extends CallOptions {
   readonly topic?: string | undefined
 }
 
+/** Options of `delayedProducer.listSchedules`. */
+export interface ListSchedulesOptions extends CallOptions {
+  /** The topic to list; by default all topics that the client may read. */
+  readonly topic?: string | undefined
+}
+
 /** The lazily loaded implementation of a {@link DelayedProducer}. */
 export interface DelayedParts {
   readonly writer: DelayedWriter
   readonly messages: DelayedMessages
   readonly reports: DelayedReports
+  readonly schedules: MessageSchedules
   readonly outcomes: OutcomeWatch
 }
 
@@ -257,6 +268,62 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     return await unlessAborted(signal, () => this.#parts.use(({ reports }) => reports.stats(topic)))
   }
 
+  /**
+   * Creates or replaces a schedule, which delivers the message once at each tick, with the headers `ringmq-schedule`
+   * (the name) and `ringmq-tick` (milliseconds since 1970). If its ticks are unchanged, no run is lost or repeated, so
+   * every instance of a program may call this when it starts.
+   *
+   * The schedule and its messages are in partition 0, whatever the key, unless the message names a `partition`.
+   *
+   * @param name  1 to 200 bytes, unique in the partition
+   *
+   * @example
+   * await delayed.setSchedule('report', { topic: 'reports', value: 'go' }, { cron: '0 9 * * *', timeZone: 'Asia/Tokyo' })
+   */
+  async setSchedule (
+    name: string,
+    message: Omit<ProduceMessage<Key, Value, HeaderValue>, 'timestamp'>,
+    timing: ScheduleTiming,
+    options?: CallOptions
+  ): Promise<Schedule> {
+    const raw: RawMessage = serialized(message, this.#serializers)
+    const problem = nameProblem(name) ?? messageToSendProblem(raw, 'key', scheduleFields) ??
+      optionsProblem(options, callOptionNames)
+    if (problem !== undefined) throw problem
+    const checked = timingOf(timing, 'messages')
+    return await unlessAborted(
+      options?.signal,
+      () => this.#parts.use(({ schedules }) => schedules.set(name, raw, checked))
+    )
+  }
+
+  /**
+   * Deletes a schedule. No tick runs after the call has returned.
+   * @returns false if there is no such schedule, which may also be because a retry found it deleted already
+   *
+   * @example await delayed.deleteSchedule({ topic: 'reports', name: 'report' })
+   */
+  async deleteSchedule (schedule: ScheduleName, options?: CallOptions): Promise<boolean> {
+    requireObject('schedule', schedule, "{ topic: 'reports', name: 'report' }")
+    const problem = topicProblem(schedule.topic) ?? nameProblem(schedule.name) ??
+      optionsProblem(options, callOptionNames)
+    if (problem !== undefined) throw problem
+    return await unlessAborted(options?.signal, () => this.#parts.use(({ schedules }) => schedules.delete(schedule)))
+  }
+
+  /**
+   * Lists schedules by topic, partition and name.
+   *
+   * @example for (const { name, nextRuns } of await delayed.listSchedules()) console.log(name, nextRuns[0]?.localTime)
+   */
+  async listSchedules (options: ListSchedulesOptions = {}): Promise<Schedule[]> {
+    requireObject('options', options, "{ topic: 'reports' }")
+    const { topic, signal } = options
+    const problem = optionsProblem(options, statsOptionNames) ?? (topic === undefined ? undefined : topicProblem(topic))
+    if (problem !== undefined) throw problem
+    return await unlessAborted(signal, () => this.#parts.use(({ schedules }) => schedules.list(topic)))
+  }
+
   /** This method is not async, to save a promise on a path that may run 100,000 times a second. */
   #put (
     given: ProduceMessage<Key, Value, HeaderValue>,
@@ -329,6 +396,12 @@ const statsOptionNames = ['topic', 'signal'] as const satisfies ReadonlyArray<ke
  * a message that has it is rejected with an error instead.
  */
 const delayedFields = [...produceFields, 'ownId']
+const scheduleFields = produceFields.filter(name => name !== 'timestamp')
+
+function nameProblem (name: unknown): RingMQError | undefined {
+  const isGood = typeof name === 'string' && scheduleNameProblem(name) === undefined
+  return isGood ? undefined : invalidArgument('name', name, 'a text of 1 to 200 bytes')
+}
 
 const ownIdBytesMax = 255
 

@@ -30,6 +30,7 @@ import { BrokerError, brokerError, check } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { startDeadline } from '../deadlines.ts'
+import { JobSchedules } from '../schedules/job-schedules.ts'
 import { JobRequests } from './job-requests.ts'
 import { type JobOutcome, type JobState, type JobStatus, statusOf } from './job-status.ts'
 import { JobWaits } from './job-waits.ts'
@@ -132,6 +133,7 @@ const securityFeature = { name: 'ACLs', level: securityLevel }
 const abortMsMax = 2000
 
 export class JobClient {
+  readonly schedules: JobSchedules
   readonly #cluster: Cluster
   readonly #waits: JobWaits
   readonly #requests: JobRequests
@@ -141,6 +143,7 @@ export class JobClient {
     this.#cluster = cluster
     this.#waits = new JobWaits(cluster)
     this.#requests = new JobRequests(cluster)
+    this.schedules = new JobSchedules(this.#requests, cluster.username)
   }
 
   /**

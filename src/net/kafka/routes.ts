@@ -60,6 +60,7 @@ import {
   handleElectLeaders,
   handleListPartitionReassignments
 } from './requests/reassignments.ts'
+import { handleScheduleDelete, handleScheduleList, handleScheduleSet } from './requests/schedules.ts'
 import { handleCreatePartitions, handleCreateTopics, handleDeleteTopics } from './requests/topics.ts'
 import {
   handleAddOffsetsToTxn,
@@ -165,6 +166,9 @@ export const routes: Routes = {
   jobWait: handleJobWait,
   jobLimits: handleJobLimits,
   jobChildren: handleJobChildren,
+  scheduleSet: handleScheduleSet,
+  scheduleDelete: handleScheduleDelete,
+  scheduleList: handleScheduleList,
   joinGroup: handleJoinGroup,
   syncGroup: handleSyncGroup,
   heartbeat: handleHeartbeat,

@@ -16,6 +16,7 @@ import { monitorRules } from './monitor-rules.ts'
 import { recordRules } from './record-rules.ts'
 import { reviewSessions } from './revocation.ts'
 import type { Rule, Rules } from './rule.ts'
+import { scheduleRules } from './schedule-rules.ts'
 import { topicRules } from './topic-rules.ts'
 import { transactionRules } from './transaction-rules.ts'
 
@@ -30,7 +31,8 @@ export const rules: Rules<GuardedApi> = {
   ...transactionRules,
   ...clusterRules,
   ...monitorRules,
-  ...jobRules
+  ...jobRules,
+  ...scheduleRules
 }
 
 export const guard: Guard = {

@@ -1,0 +1,38 @@
+/** The state that the components of a leader's schedules share. */
+import type { Offset } from '../../../base/domain/ids.ts'
+import type { ZoneTable } from '../../../base/timing/zones.ts'
+import type { EntryWriter } from '../../../pending/entries.ts'
+import type { PendingStore } from '../../../pending/store.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { BusyRows } from '../busy-rows.ts'
+import type { DiskSpace } from '../disk-space.ts'
+import type { PendingReplica } from '../ports.ts'
+import type { PendingReads } from '../reads.ts'
+import type { TurnShare } from '../turn-share.ts'
+import type { Runs } from './runs.ts'
+
+/** Feeds the metrics and the log. */
+export interface ScheduleEvents {
+  /** Reports committed ticks. */
+  ticked(runs: number, droppedTicks: number): void
+  warn(name: string, problem: string): void
+}
+
+export interface ScheduleParts {
+  readonly replica: PendingReplica
+  readonly reads: PendingReads
+  readonly share: TurnShare
+  readonly busy: BusyRows
+  readonly space: DiskSpace
+  readonly zones: ZoneTable
+  readonly events: ScheduleEvents
+  readonly runs: Runs
+  readonly store: () => PendingStore
+  /** Is empty between two calls, as each component appends what it has written. */
+  readonly entries: EntryWriter
+  /** Calls `applied` once the store has reached `end`, and never while it is applying a batch. */
+  readonly whenApplied: (end: Offset, applied: (out: Outbox) => void) => void
+}
+
+/** The cost of computing a cron tick, in the unit of {@link TurnShare}. */
+export const cronTickWork = 4096

@@ -1,0 +1,58 @@
+/** What differs between the schedules of messages and those of jobs: what a tick stores, and who may change them. */
+import type { Operation } from '../../../base/domain/acl.ts'
+import type { Offset } from '../../../base/domain/ids.ts'
+import type { Timing } from '../../../base/timing/timing.ts'
+import { bodyHeadBytes, finishBody } from '../../../pending/body.ts'
+import type { EntryWriter } from '../../../pending/entries.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { RunTemplate, ScheduleRequest, SetSchedule } from '../../partition/messages.ts'
+
+export type Rejection = readonly [errorCode: number, errorMessage?: string]
+
+/** A tick that is about to run. */
+export interface Run {
+  /** The schedule's row. */
+  readonly row: number
+  readonly name: string
+  readonly timing: Timing
+  readonly tickMs: number
+  readonly payload: Uint8Array
+}
+
+export interface StartedRun {
+  /** The id of the job, or the offset of the message. */
+  readonly id: number
+  /** Called once the store has applied the run's batch. */
+  readonly applied?: (() => void) | undefined
+}
+
+/** The ACLs on tubes. The gateway checks those on topics. */
+export interface ScheduleAccess {
+  canDecide(request: ScheduleRequest): boolean
+  allows(request: ScheduleRequest, api: string, operation: Operation, tube: string): boolean
+  shows(request: ScheduleRequest, operation: Operation, tube: string): boolean
+}
+
+export interface Runs {
+  readonly access?: ScheduleAccess
+  /** Whether the limits allow one more run. */
+  readonly hasRoom: boolean
+  /** Returns why this kind of schedule cannot have the request's template or policies, or undefined if it can. */
+  check(request: SetSchedule): Rejection | undefined
+  /** Returns the bytes that the schedule stores for its runs. They are not borrowed. */
+  payloadOf(template: RunTemplate): Uint8Array
+  /** Adds a run to the batch in `entries`. Returns undefined if the tick is dropped. */
+  start(run: Run, entries: EntryWriter, dateMs: number): StartedRun | undefined
+  /** Appends the entries atomically with the runs that were started, and returns the end offset. */
+  append(entries: EntryWriter, dateMs: number, out: Outbox): Offset
+}
+
+/** Writes the body of the next entry, and returns its size. */
+export function writeBody (entries: EntryWriter, payload: Uint8Array, createdMs: number): number {
+  const start = entries.end
+  entries.reserve(bodyHeadBytes)
+  entries.end += bodyHeadBytes
+  entries.body(payload)
+  finishBody(entries.bytes, start, entries.end, createdMs, 0, payload.length)
+  return entries.end - start
+}

@@ -1,0 +1,126 @@
+/**
+ * The schedules of a partition or of the job queue, on the leader. Each is a row whose due time is its next tick, so
+ * followers need nothing but the store. A leader has this object only while it has schedules or requests for them, and
+ * drops it when it is deposed.
+ *
+ * ```
+ *  ScheduleRequests --+                         +--> MessageRuns: [ change, joined ] [ messages ]
+ *                     +-- ScheduleTable, Runs --+
+ *  timer --> Ticks ---+                         +--> JobRuns:     [ put, change ]
+ * ```
+ */
+import type { Message } from '../../../base/effect.ts'
+import type { Offset } from '../../../base/domain/ids.ts'
+import { systemZones, type ZoneTable } from '../../../base/timing/zones.ts'
+import { EntryWriter } from '../../../pending/entries.ts'
+import type { Outbox, TimerId } from '../../../runtime/actor.ts'
+import type { ScheduleRequest } from '../../partition/messages.ts'
+import { MessageRuns, type MessageRunsOptions } from './message-runs.ts'
+import type { ScheduleParts } from './parts.ts'
+import type { Runs } from './runs.ts'
+import { ScheduleRequests } from './schedule-requests.ts'
+import { ScheduleTable } from './schedule-table.ts'
+import { type ScheduleBodiesRead, Ticks } from './ticks.ts'
+
+/** The longest sleep, because the clock may be changed meanwhile. */
+const sleepMsMax = 5000
+const clockCheckMs = 60_000
+
+interface SchedulesTime extends Message {
+  readonly kind: 'schedules-time'
+}
+export type ScheduleEvent = SchedulesTime | ScheduleBodiesRead
+
+export interface SchedulesOptions extends Omit<ScheduleParts, 'zones' | 'runs' | 'entries' | 'whenApplied'> {
+  readonly zones?: ZoneTable | undefined
+  /** The runs of a job queue, or what the runs of a partition need. */
+  readonly runs: Runs | MessageRunsOptions
+}
+
+export interface ScheduleStatus {
+  readonly count: number
+  /** The earliest tick that is not in flight, or Infinity. */
+  readonly nextTickMs: number
+}
+
+export class Schedules {
+  readonly #parts: ScheduleParts
+  readonly #table: ScheduleTable
+  readonly #requests: ScheduleRequests
+  readonly #ticks: Ticks
+  readonly #inFlight: Array<{ readonly end: Offset, readonly applied: (out: Outbox) => void }> = []
+  /** The monotonic time of the next check of the clock; undefined until the table is loaded. */
+  #checkAt: number | undefined
+  #timer: { readonly id: TimerId, readonly at: number } | undefined
+
+  constructor (options: SchedulesOptions) {
+    const { runs, zones = systemZones } = options
+    const holdsJobs = 'start' in runs
+    const parts = this.#parts = {
+      ...options,
+      zones,
+      runs: holdsJobs ? runs : new MessageRuns(runs),
+      entries: new EntryWriter(holdsJobs),
+      whenApplied: (end, applied) => this.#inFlight.push({ end, applied })
+    }
+    this.#table = new ScheduleTable(parts)
+    this.#requests = new ScheduleRequests(parts, this.#table)
+    this.#ticks = new Ticks(parts, this.#table)
+  }
+
+  get isUnused (): boolean {
+    return this.#table.count + this.#requests.count === 0
+  }
+  /** See {@link Ticks.isBehind}. */
+  get isBehind (): boolean {
+    return this.#ticks.isBehind
+  }
+  get status (): ScheduleStatus {
+    return { count: this.#table.count, nextTickMs: this.#table.first?.rank ?? Infinity }
+  }
+
+  /** Queues a request at an established leader, which need not be ready. Returns false if it was rejected. */
+  request (request: ScheduleRequest, out: Outbox): boolean {
+    return this.#requests.add(request, out)
+  }
+
+  /** Handles an event. The caller then calls {@link advance}. */
+  received (event: ScheduleEvent, dateMs: number, out: Outbox): void {
+    if (event.kind === 'schedule-bodies-read') this.#ticks.bodiesRead(event, dateMs, out)
+    else this.#timer = undefined
+  }
+
+  /** Continues all work that has become possible. The store must have applied the entries of earlier leaders. */
+  advance (dateMs: number, now: number, out: Outbox): void {
+    if (this.#checkAt === undefined) this.#table.load()
+    const { end } = this.#parts.store()
+    while (this.#inFlight.length > 0 && this.#inFlight[0]!.end <= end) this.#inFlight.shift()!.applied(out)
+    if (now >= (this.#checkAt ?? now)) {
+      this.#checkAt = now + clockCheckMs
+      this.#table.checkClock(dateMs)
+      this.#parts.entries.shrink()
+    }
+    // Requests go first, or a schedule that is catching up would never be free for them.
+    const hasRequests = this.#requests.advance(dateMs, out)
+    const waitMs = this.#ticks.advance(dateMs, out)
+    if (!this.isUnused) this.#wake(hasRequests ? 0 : Math.min(waitMs, sleepMsMax), now, out)
+  }
+
+  stop (out: Outbox): void {
+    this.#requests.stop(out)
+    this.close()
+    if (this.#timer !== undefined) out.cancel(this.#timer.id)
+  }
+
+  /** Releases the bytes that ticks have reserved in the thread's limit on writes in flight. */
+  close (): void {
+    this.#ticks.stop()
+  }
+
+  #wake (waitMs: number, now: number, out: Outbox): void {
+    // Dates are whole milliseconds, so two timers for the same date may differ by a fraction.
+    if (this.#timer !== undefined && this.#timer.at - (now + waitMs) < 1) return
+    if (this.#timer !== undefined) out.cancel(this.#timer.id)
+    this.#timer = { id: out.timer<SchedulesTime>(waitMs, { kind: 'schedules-time' }), at: now + waitMs }
+  }
+}

@@ -1,0 +1,34 @@
+/** A schedule, as programs see it. */
+import type { Timing } from '../../base/timing/timing.ts'
+
+/** A moment at which a schedule runs. */
+export interface ScheduleTick {
+  readonly at: Date
+  /** The same moment on the clocks of the schedule's time zone, such as `2027-03-28 09:00:00+02:00`. */
+  readonly localTime: string
+}
+
+/** A schedule of messages. */
+export interface Schedule {
+  readonly name: string
+  readonly topic: string
+  readonly partition: number
+  /** The timing with all defaults filled in. `cron` is empty for an interval, and `everyMs` is 0 otherwise. */
+  readonly timing: Timing
+  /** The next three ticks. The first one is in the past while the schedule waits for disk space. */
+  readonly nextRuns: readonly ScheduleTick[]
+  /** The tick that ran last, with the offset of its message; null if none has run yet. */
+  readonly lastRun: (ScheduleTick & { readonly offset: number }) | null
+  /** How many ticks did not run. Of each outage, a cron schedule counts at most 1,000. */
+  readonly droppedTicks: number
+  /** The size of the message. */
+  readonly bytes: number
+}
+
+/** Identifies a schedule of messages. */
+export interface ScheduleName {
+  readonly topic: string
+  readonly name: string
+  /** The schedule's partition; by default all partitions are searched. */
+  readonly partition?: number | undefined
+}

@@ -1,0 +1,69 @@
+/** The APIs for schedules. Each request goes to the leader of one partition, or to that of the job queue. */
+import { noActor } from '../../../actors/controller/messages.ts'
+import type { ScheduleRequest, SchedulesFound } from '../../../actors/partition/messages.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { Timing } from '../../../base/timing/timing.ts'
+import { schedulesLevel } from '../../../base/versions.ts'
+import type { RequestOf } from '../../../protocol/api.ts'
+import type { scheduleDelete } from '../../../protocol/apis/schedule-delete.ts'
+import type { scheduleList } from '../../../protocol/apis/schedule-list.ts'
+import type { scheduleSet } from '../../../protocol/apis/schedule-set.ts'
+import type { RequestBody } from '../../../runtime/actor.ts'
+import { noPartition, openPartition } from '../../gateway/metadata-cache.ts'
+import type { RequestContext } from '../request-context.ts'
+import type { Exchange } from '../session.ts'
+import { askOne } from './ask-one.ts'
+import { askLeader, callerOf, deadlineMs } from './job-leader.ts'
+
+export function handleScheduleSet (
+  exchange: Exchange,
+  { topic, partition, name, timing, ...template }: RequestOf<typeof scheduleSet>,
+  context: RequestContext
+): boolean {
+  return ask(exchange, context, topic, partition, { kind: 'set-schedule', name, timing: timing as Timing, template })
+}
+
+export function handleScheduleDelete (
+  exchange: Exchange,
+  { topic, partition, name, tube }: RequestOf<typeof scheduleDelete>,
+  context: RequestContext
+): boolean {
+  return ask(exchange, context, topic, partition, { kind: 'delete-schedule', name, tube })
+}
+
+export function handleScheduleList (
+  exchange: Exchange,
+  { topic, partition, after, tube }: RequestOf<typeof scheduleList>,
+  context: RequestContext
+): boolean {
+  return ask(exchange, context, topic, partition, { kind: 'list-schedules', after, tube })
+}
+
+function ask (
+  exchange: Exchange,
+  context: RequestContext,
+  topic: string,
+  partition: number,
+  body: RequestBody<ScheduleRequest>
+): boolean {
+  const { featureLevel } = context.metadata.cluster
+  if (featureLevel < schedulesLevel) {
+    exchange.respond({
+      errorCode: ErrorCode.UNSUPPORTED_VERSION,
+      errorMessage: `schedules need feature level ${schedulesLevel}, but the cluster is at level ${featureLevel}: ` +
+        'upgrade all its brokers'
+    })
+    return true
+  }
+  if (topic === '') return askLeader(exchange, context, { ...body, caller: callerOf(exchange, context) }, responseOf)
+  const image = context.metadata.byName(topic)
+  const actor = openPartition(image, partition)?.actor
+  if (actor === undefined) exchange.respond({ errorCode: noPartition(image, false) })
+  else if (actor === noActor) exchange.respond({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+  else {
+    askOne<SchedulesFound, object>(exchange, context, actor, body, deadlineMs, errorCode => ({ errorCode }), responseOf)
+  }
+  return true
+}
+
+const responseOf = ({ kind: _kind, correlation: _correlation, ...response }: SchedulesFound): object => response
