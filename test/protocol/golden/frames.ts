@@ -41,6 +41,17 @@ const topicId = '00112233445566778899aabbccddeeff'
 const zero = '0'.repeat(32)
 const records = Uint8Array.of(0xde, 0xad, 0xbe, 0xef)
 
+const everySecond = {
+  cron: '',
+  timeZone: '',
+  everyMs: 1000,
+  offsetMs: 0,
+  windowMs: 60_000,
+  missed: 'once',
+  overlap: 'allow'
+}
+const everySecondBytes = '01 01 00000000000003e8 0000000000000000 000000000000ea60 05 6f6e6365 06 616c6c6f77 00'
+
 export const requests: readonly GoldenRequest[] = [
   {
     api: apis.saslHandshake,
@@ -843,6 +854,42 @@ export const requests: readonly GoldenRequest[] = [
     frame: frame(`
       273f 0000 00000023 0001 61 00
       02 0000000000000009 0000000000000006 00000002 00`)
+  },
+  {
+    api: apis.scheduleSet,
+    version: 0,
+    correlationId: 90,
+    clientId: 'a',
+    message: {
+      topic: 't',
+      partition: 2,
+      name: 'n',
+      timing: everySecond,
+      value: Uint8Array.of(1),
+      headers: [{ key: 'h', value: null }]
+    },
+    frame: frame(`
+      2732 0000 0000005a 0001 61 00
+      02 74 00000002 02 6e ${everySecondBytes}
+      02 01 00 02 02 68 00 00                                  | value, no key, one header
+      01 0000000000000000 0000000000000000 01 0000000000000000 | no tube, and none of a job's options
+      00`)
+  },
+  {
+    api: apis.scheduleDelete,
+    version: 0,
+    correlationId: 91,
+    clientId: 'a',
+    message: { name: 'n', tube: 'u' },
+    frame: frame('2733 0000 0000005b 0001 61 00  01 00000000 02 6e 02 75 00')
+  },
+  {
+    api: apis.scheduleList,
+    version: 0,
+    correlationId: 92,
+    clientId: 'a',
+    message: { topic: 't', partition: 2, after: 'n' },
+    frame: frame('2734 0000 0000005c 0001 61 00  02 74 00000002 02 6e 01 00')
   },
   {
     api: apis.addPartitionsToTxn,
@@ -2008,6 +2055,31 @@ export const responses: readonly GoldenResponse[] = [
       00000023 00 00000000 0000 00
       02 0000000000000007 ff 01 00 00 00 03 00000001 00000000 00 00`)
   },
+  ...[apis.scheduleSet, apis.scheduleDelete, apis.scheduleList].map(api => ({
+    api,
+    version: 0,
+    correlationId: 90,
+    message: {
+      errorCode: 0,
+      schedules: [{
+        name: 'n',
+        tube: 'u',
+        timing: everySecond,
+        nextTicks: [{ atMs: 2000, utcOffsetMs: -1 }],
+        lastTick: { atMs: 1000, utcOffsetMs: 0 },
+        lastRun: 7,
+        droppedTicks: 3,
+        bytes: 4
+      }],
+      hasMore: true
+    },
+    frame: frame(`
+      0000005a 00 00000000 0000 00
+      02 02 6e 02 75 ${everySecondBytes}
+      02 00000000000007d0 ffffffff 00 | the next ticks
+      00000000000003e8 00000000 00 0000000000000007 0000000000000003 00000004 00
+      01 00`)
+  })),
   {
     api: apis.addPartitionsToTxn,
     version: 1,

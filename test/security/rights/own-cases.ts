@@ -1,5 +1,6 @@
 /** The rights that RingMQ's own APIs need. */
 import { Operation, ResourceType } from '../../../src/base/domain/acl.ts'
+import { timingOf } from '../../../src/client/schedule-timing.ts'
 import { batchOf } from '../../broker/requests.ts'
 import { timeoutMs } from '../../clients/answers/probe.ts'
 import { type Case, casesOf, type Facts } from './case.ts'
@@ -145,6 +146,40 @@ const jobCases = [
   ...casesOf('jobLimits', { none: { needs: ['Tube Alter'], request: ({ name }) => ({ tube: name }) } })
 ]
 
+const timing = timingOf({ every: '3650d' }, 'messages')
+const value = new Uint8Array(1)
+const hasSchedule = ({ schedules }: { readonly schedules: ReadonlyArray<{ tube: string }> }, tube: string): boolean =>
+  schedules.some(schedule => schedule.tube === tube)
+/** Gives each tube a schedule of the same name. */
+const prepareSchedules = async (scene: Scene): Promise<Target> => await scene.jobSchedules(timing)
+
+const scheduleCases = [
+  ...casesOf('scheduleSet', {
+    'of a topic': { needs: ['Topic Write'], request: ({ name }) => ({ topic: name, name, timing, value }) },
+    'of a tube': {
+      needs: ['Tube Write'],
+      prepare: prepareSchedules,
+      request: ({ name }) => ({ tube: name, name, timing, value, ttrMs: 1 })
+    }
+  }),
+  ...casesOf('scheduleDelete', {
+    'of a topic': { needs: ['Topic Write'], request: ({ name }) => ({ topic: name, name }) },
+    'of a tube': { needs: ['Tube Delete'], request: ({ name }) => ({ tube: name, name }) },
+    'by its name alone': { needs: ['Tube Delete'], prepare: prepareSchedules, request: ({ name }) => ({ name }) }
+  }),
+  ...casesOf('scheduleList', {
+    'of a topic': { needs: ['Topic Read'], request: ({ name }) => ({ topic: name }) },
+    'of a tube': { needs: ['Tube Read'], request: ({ name }) => ({ tube: name }) },
+    'of all tubes': {
+      needs: ['Tube Read'],
+      lists: 'Tube',
+      prepare: prepareSchedules,
+      request: () => ({}),
+      shows: hasSchedule
+    }
+  })
+]
+
 const question = { resourceType: ResourceType.Topic, resourceName: 'any', operation: Operation.Read }
 
 const clusterCases = [
@@ -178,4 +213,10 @@ const clusterCases = [
   })
 ]
 
-export const ownCases: readonly Case[] = [...pendingCases, ...orderedCases, ...jobCases, ...clusterCases]
+export const ownCases: readonly Case[] = [
+  ...pendingCases,
+  ...orderedCases,
+  ...jobCases,
+  ...scheduleCases,
+  ...clusterCases
+]

@@ -2,6 +2,7 @@
  * The state in which the cases are tried, on RingMQ or on Apache Kafka: a user for each grant, and a topic, a group and
  * a transaction both inside and outside the prefix that the grants cover.
  */
+import type { Timing } from '../../../src/base/timing/timing.ts'
 import { Operation } from '../../../src/base/domain/acl.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { apis } from '../../../src/protocol/apis.ts'
@@ -104,6 +105,15 @@ export class Scene {
     const job = { tube: this.inside.name, priority: 1, delayMs: 3_600_000, ttrMs: 60_000, body: new Uint8Array(1) }
     const jobs = [{ ...job, parent: 1 }, job]
     return { ...this.inside, jobId: await found(async () => (await this.admin.call(apis.jobPut, 1, { jobs })).ids[1]) }
+  }
+
+  /** Gives both tubes a schedule with the tube's name, and returns the covered one. */
+  async jobSchedules (timing: Timing): Promise<Target> {
+    for (const { name } of [this.inside, this.outside]) {
+      const request = { name, tube: name, timing, value: new Uint8Array(1), ttrMs: 1 }
+      await found(async () => (await this.admin.call(apis.scheduleSet, 0, request)).schedules[0])
+    }
+    return this.inside
   }
 
   close (): void {
