@@ -1,4 +1,4 @@
-/** Takes the steps of a schedule for a storage that can read and write its jobs synchronously. */
+/** Takes the steps of a schedule for a storage. */
 import { aheadMsMax, type Position, Timetable } from '../base/timing/timetable.ts'
 import { runKey, schedulesMax, type Timing } from '../base/timing/timing.ts'
 import { RingMQError } from '../client/errors/error.ts'
@@ -29,6 +29,25 @@ export const clockCheckMs = 60_000
 
 /** Takes one step of a schedule that is due. The caller stores the result atomically with the job. */
 export function step (name: string, timing: Timing, before: Progression, nowMs: number, runs: Runs): Progression {
+  const { uniqueId, after } = planStep(name, timing, before, nowMs, runs.stateOf(before.lastRun))
+  return after(uniqueId === undefined ? undefined : runs.put(uniqueId))
+}
+
+/** A step in two halves, for a storage that puts its jobs asynchronously. */
+export interface StepPlan {
+  /** The unique id of the job to put; undefined if no tick runs. */
+  readonly uniqueId: string | undefined
+  /** @param run  the id of the new job; undefined if none was put */
+  readonly after: (run: number | undefined) => Progression
+}
+
+export function planStep (
+  name: string,
+  timing: Timing,
+  before: Progression,
+  nowMs: number,
+  lastRunState: SeenJob['state'] | undefined
+): StepPlan {
   const timetable = new Timetable(timing)
   if (timetable.lacksZone) {
     warnOnce(`this process lacks the time zone ${timing.timeZone}, and ticks by its last UTC offset`, timing.timeZone)
@@ -37,12 +56,14 @@ export function step (name: string, timing: Timing, before: Progression, nowMs: 
     warnOnce('the clock was set back by hours, so schedules restart from now and may repeat ticks', 'schedules ahead')
   }
   const { tickMs, droppedTicks, next } = timetable.step(before.position, nowMs)
-  const overlaps = timing.overlap === 'skip' && isRunning(runs.stateOf(before.lastRun))
-  const run = tickMs === undefined || overlaps ? undefined : runs.put(runKey(name, tickMs))
+  const overlaps = timing.overlap === 'skip' && isRunning(lastRunState)
   return {
-    position: next,
-    lastRun: run ?? before.lastRun,
-    droppedTicks: before.droppedTicks + droppedTicks + Number(tickMs !== undefined && run === undefined)
+    uniqueId: tickMs === undefined || overlaps ? undefined : runKey(name, tickMs),
+    after: run => ({
+      position: next,
+      lastRun: run ?? before.lastRun,
+      droppedTicks: before.droppedTicks + droppedTicks + Number(tickMs !== undefined && run === undefined)
+    })
   }
 }
 
