@@ -8,6 +8,8 @@ import type { ScheduleSupport } from '../actors/pending/pending.ts'
 import { readsOf } from '../actors/pending/reads.ts'
 import type { Schedules } from '../actors/pending/schedules/schedules.ts'
 import type { TurnShare } from '../actors/pending/turn-share.ts'
+import { SignalAction } from '../base/domain/conditions.ts'
+import { PendingStatus } from '../base/domain/pending-status.ts'
 import { deliveryShare } from './delivery-share.ts'
 import { GuardedDate } from '../actors/timing-wheel/guarded-date.ts'
 import { JoinCapacity } from '../actors/partition/join-capacity.ts'
@@ -109,16 +111,20 @@ export class PartitionFactory {
     const { metrics: row } = this.#options
     const topics = new Map<TopicCounts, { bytes: number, pending: number }>()
     const sum = { logBytes: 0, leaderless: 0, messages: 0, inDoubt: 0, bytes: 0, keptBytes: 0, hanging: 0 }
+    const conditions = { held: 0, signals: 0 }
     const dateMs = this.date.at(this.#options.clock.monotonicMs())
     let overdueMs = 0
     for (const [{ log, undecided }, { counts, actor }] of this.#open) {
-      const { messages, inDoubt, bytes, keptBytes } = actor instanceof Partition ? actor.pendingSize : nothingPending
+      const size = actor instanceof Partition ? actor.pendingSize : nothingPending
+      const { messages, inDoubt, bytes, keptBytes } = size
       const logBytes = log.bytes
       const topic = topics.get(counts) ?? { bytes: 0, pending: 0 }
       topics.set(counts, { bytes: topic.bytes + logBytes, pending: topic.pending + messages })
       sum.logBytes += logBytes
       sum.messages += messages
       sum.inDoubt += inDoubt
+      conditions.held += size.held
+      conditions.signals += size.signals
       sum.bytes += bytes
       sum.keptBytes += keptBytes
       if (undecided) sum.leaderless++
@@ -149,6 +155,8 @@ export class PartitionFactory {
     row.set(metrics.stalledPartitions, this.#stalls.check())
     row.set(metrics.pendingMessages, sum.messages)
     row.set(metrics.halfMessagesInDoubt, sum.inDoubt)
+    row.set(metrics.pendingHeld, conditions.held)
+    row.set(metrics.signalsWaiting, conditions.signals)
     row.set(metrics.pendingOverdueSeconds, overdueMs / 1000)
     row.set(metrics.pendingBytes, sum.bytes)
     row.set(metrics.pendingKeptBytes, sum.keptBytes)
@@ -394,7 +402,14 @@ export class PartitionFactory {
         row.observe(metrics.pendingLateSeconds, lateMs / 1000)
       },
       compacted: outcome => countRound(row, outcome, clock.wallMs()),
-      cancelled: () => row.add(metrics.pendingCancelled),
+      cancelled: outcome => {
+        if (outcome === PendingStatus.replaced) row.add(metrics.pendingReplaced)
+        else row.add(outcome === PendingStatus.expired ? metrics.pendingExpired : metrics.pendingCancelled)
+      },
+      signalled: (action, hasTarget) => {
+        row.add(metrics.signals)
+        if (!hasTarget && action !== SignalAction.replace) row.add(metrics.signalsUnmatched)
+      },
       undelivered: count => row.add(metrics.pendingRetried, count),
       abortedLost: (producerId, epoch) =>
         logger.warn(

@@ -7,19 +7,30 @@
  *  entries          put 1, put 3
  *  rest             0 now   3 (was 2)           the last record has the batch's last offset, as clients expect
  * ```
+ * A record that cancels or releases at once gives a signal in the entries. It also remains, without that header,
+ * unless its value is null.
  */
 import { AppendProblem } from '../base/domain/append-problem.ts'
+import { SignalAction } from '../base/domain/conditions.ts'
 import { baseTimestampOf, recordCountOf } from '../record/record-batch.ts'
 import { frameKept, next, RecordParts, varint } from '../record/record-parts.ts'
 import { RecordError } from '../record/records.ts'
+import { varintLength, writeVarint } from '../record/varint.ts'
 import { bodyHeadBytes, createdName, finishBody } from './body.ts'
-import type { EntryWriter } from './entries.ts'
+import { type Conditions, putSignal, type Signal } from './conditions.ts'
+import type { Columns, EntryWriter } from './entries.ts'
 import { Header } from './header.ts'
-import { Schedule, scheduleMark, type Terms } from './schedule.ts'
+import { RowState } from './rows.ts'
+import { dueAfter, Schedule, scheduleMark, type Terms } from './schedule.ts'
 
 export interface DelayLimits {
   /** The longest allowed delay. */
   readonly delayMsMax: number
+}
+
+/** A signal, and the index of the record that gave it. */
+export interface BatchSignal extends Signal {
+  readonly index: number
 }
 
 /** Whether a batch may contain delayed messages. The test is a search for nine bytes, which runs at several GB/s. */
@@ -32,10 +43,16 @@ export class DelayedBatch {
   readonly #header = new Header()
   readonly #parts = new RecordParts()
   #copiedEnd = 0
+  /** A copy of the payload in which records have lost their signal headers, while a batch with any is being split. */
+  #edited: Uint8Array | undefined
   /** The index of the record that caused the last problem. */
   badRecord = -1
   /** The number of extracted records. */
   delayed = 0
+  /** The cancels and releases that act at once, and the replacements, which count as extracted records too. */
+  signals: BatchSignal[] = []
+  /** Whether any record has a header of conditional delivery. */
+  hasConditions = false
   /** The idempotency keys of the extracted records. No other pending row may have one of them. */
   idempotencyKeys: string[] = []
   /** The index of the record for each idempotency key. */
@@ -67,7 +84,9 @@ export class DelayedBatch {
     this.delayed = 0
     this.idempotencyKeys = []
     this.idempotencyKeyRecords = []
-    this.rest = undefined
+    this.signals = []
+    this.hasConditions = false
+    this.rest = this.#edited = undefined
     this.#entries.clear()
     // The remaining records, as [start, end) pairs in the payload.
     const kept: number[] = []
@@ -86,7 +105,22 @@ export class DelayedBatch {
       const body = this.#entries.end
       const headers = this.#copyHeaders(payload, body + bodyHeadBytes + fields, terms, nowMs)
       if (terms.problem !== AppendProblem.none) return terms.problem
-      if (terms.dueMs < 0) {
+      const conditions = terms === this.schedule ? this.schedule.conditions : undefined
+      if (conditions !== undefined) {
+        this.hasConditions = true
+        const hasValue = hasValueAt(payload, keyAt)
+        const problem = conditions.check(this.schedule, hasValue, delayMsMax)
+        if (problem !== AppendProblem.none) return problem
+        if (!conditions.isPending(this.schedule)) {
+          if (hasValue) {
+            kept.push(start, this.#rewrite(payload, start, headers, body + bodyHeadBytes + fields))
+            youngestMs = Math.max(youngestMs, recordMs)
+          }
+          putSignal(this.#entries, index, conditions.signal!, nowMs)
+          this.signals.push({ ...conditions.signal!, index })
+          continue
+        }
+      } else if (terms.dueMs < 0) {
         if (terms.idempotencyKey !== '') return AppendProblem.malformed
         kept.push(start, end)
         youngestMs = Math.max(youngestMs, recordMs)
@@ -98,23 +132,45 @@ export class DelayedBatch {
       const bodyEnd = this.#copiedEnd
       finishBody(bytes, body, bodyEnd, recordMs < 0 ? nowMs : recordMs, headers, fields)
       this.#entries.end = bodyEnd
-      this.#entries.put(index, {
-        due: terms.dueMs,
-        state: terms.state,
-        priority: 0,
-        attempts: 0,
-        token: 0,
-        idempotencyKey: terms.idempotencyKey
-      }, bodyEnd - body)
-      if (terms.idempotencyKey !== '') {
-        this.idempotencyKeys.push(terms.idempotencyKey)
-        this.idempotencyKeyRecords.push(index)
-      }
-      this.delayed++
+      this.#put(index, conditions === undefined ? columnsOf(terms) : this.#columnsOf(conditions, nowMs), bodyEnd - body)
     }
     if (at !== payload.length) throw new RecordError('more bytes than records')
-    if (this.delayed > 0 && kept.length > 0) this.rest = frameKept(batch, payload, kept, youngestMs)
+    const edited = this.#edited ?? payload
+    this.#edited = undefined
+    if (this.#entries.count > 0 && kept.length > 0) this.rest = frameKept(batch, edited, kept, youngestMs)
     return AppendProblem.none
+  }
+
+  #columnsOf (conditions: Conditions, nowMs: number): Columns {
+    return conditions.columns(this.schedule, delayMs => dueAfter(delayMs, nowMs, this.schedule.clockJump))
+  }
+
+  #put (index: number, columns: Columns, bodyBytes: number): void {
+    const { state, idempotencyKey } = columns
+    this.#entries.put(index, columns, bodyBytes)
+    this.delayed++
+    if (state === RowState.signal) this.signals.push({ action: SignalAction.replace, target: idempotencyKey, index })
+    else if (idempotencyKey !== '') {
+      this.idempotencyKeys.push(idempotencyKey)
+      this.idempotencyKeyRecords.push(index)
+    }
+  }
+
+  /**
+   * Writes the current record into {@link #edited}, with only the headers that were copied to position `copiedAt` of
+   * the entries' bytes. The record becomes shorter, so it keeps its start. Returns its new end.
+   */
+  #rewrite (payload: Uint8Array, start: number, headerCount: number, copiedAt: number): number {
+    // The payload is borrowed, so it is copied once per batch.
+    const edited = this.#edited ??= new Uint8Array(payload)
+    varint(payload, start)
+    const fields = payload.subarray(next, this.#parts.headersAt)
+    const headers = this.#entries.bytes.subarray(copiedAt, this.#copiedEnd)
+    const fieldsAt = writeVarint(fields.length + varintLength(headerCount) + headers.length, edited, start)
+    edited.set(fields, fieldsAt)
+    const headersAt = writeVarint(headerCount, edited, fieldsAt + fields.length)
+    edited.set(headers, headersAt)
+    return headersAt + headers.length
   }
 
   /**
@@ -149,4 +205,19 @@ export class DelayedBatch {
     this.#copiedEnd = end
     return left
   }
+}
+
+const columnsOf = ({ dueMs, state, idempotencyKey }: Terms): Columns => ({
+  due: dueMs,
+  state,
+  priority: 0,
+  attempts: 0,
+  token: 0,
+  idempotencyKey
+})
+
+/** Whether the value after the key at `keyAt` is not null. */
+function hasValueAt (payload: Uint8Array, keyAt: number): boolean {
+  const keyBytes = varint(payload, keyAt)
+  return varint(payload, next + Math.max(0, keyBytes)) >= 0
 }

@@ -1,6 +1,9 @@
 /** Lists rows in orders that have no index. Each listing scans all rows, which takes a few milliseconds per million. */
 import { RowState, type Rows } from './rows.ts'
 
+/** Whether a row in this state is a delayed message: one that waits for its time or for its release. */
+export const isDelayed = (state: number): boolean => state === RowState.waiting || state === RowState.held
+
 export interface DueRange {
   /** The inclusive start. Rows that are due exactly at this time match only if their id is above `afterOffset`. */
   readonly fromMs: number
@@ -9,7 +12,7 @@ export interface DueRange {
   readonly untilMs: number
 }
 
-/** Returns at most `limit` rows of delayed messages by time and id. */
+/** Returns at most `limit` rows of waiting and held messages by time and id. A held message's time is its expiry. */
 export function firstDue (rows: Rows, { fromMs, afterOffset, untilMs }: DueRange, limit: number): number[] {
   const until = untilMs === -1 ? Infinity : untilMs
   const first = new First(
@@ -19,7 +22,7 @@ export function firstDue (rows: Rows, { fromMs, afterOffset, untilMs }: DueRange
   for (let row = 0; row < rows.end; row++) {
     const due = rows.due(row)
     if (
-      rows.state(row) !== RowState.waiting || due < fromMs || due >= until ||
+      !isDelayed(rows.state(row)) || due < fromMs || due >= until ||
       (due === fromMs && rows.id(row) <= afterOffset)
     ) continue
     first.add(row)

@@ -9,12 +9,13 @@
  * | `ringmq-delay-level` | 1 to 18, see {@link delayLevels} |
  * | `ringmq-delay-id` | an idempotency key, unique among the pending messages of its partition |
  *
- * Other names that begin with `ringmq-delay` or `ringmq-deliver` are rejected, because a message with a misspelt header
- * would otherwise be delivered at once.
+ * {@link Conditions} reads the other names that begin with `ringmq-delay` or `ringmq-deliver`. It rejects unknown ones,
+ * because a message with a misspelt header would otherwise be delivered at once.
  */
 import { delayLevels } from '../base/domain/delay-levels.ts'
 import { AppendProblem } from '../base/domain/append-problem.ts'
 import { parseDuration, timeMsMin } from '../base/text/units.ts'
+import { Conditions } from './conditions.ts'
 import type { Header } from './header.ts'
 import { RowState } from './rows.ts'
 
@@ -35,6 +36,22 @@ const deliverStart = Buffer.from('ringmq-deliver')
 
 /** Whether a header is a scheduling header, possibly a misspelt one. */
 export const isSchedule = (header: Header): boolean => header.startsWith(delayStart) || header.startsWith(deliverStart)
+
+/**
+ * A forward jump of the wall clock, while deliveries still follow the time from before the jump (`dateMs`). They switch
+ * to the wall clock in `leftMs`.
+ */
+export interface UnconfirmedJump {
+  readonly dateMs: number
+  readonly leftMs: number
+}
+
+/**
+ * Returns the time at which a delay that begins now ends. During a jump, a delay shorter than `leftMs` counts from
+ * `dateMs`, or it would last until the switch. A longer delay counts from the wall clock, or it would end early.
+ */
+export const dueAfter = (delayMs: number, nowMs: number, jump: UnconfirmedJump | undefined): number =>
+  delayMs + (jump !== undefined && delayMs < jump.leftMs ? jump.dateMs : nowMs)
 
 /** Parses the headers of one message to determine whether it becomes a pending row, and with which columns. */
 export interface Terms {
@@ -58,17 +75,17 @@ export class Schedule implements Terms {
   readonly state = RowState.waiting
   /** The due time in milliseconds since 1970, or -1 if the message is not delayed. */
   dueMs = none
+  /** The delay that {@link dueMs} was computed from, or -1. */
+  delayMs = none
   idempotencyKey = ''
+  /** Undefined if the message has no header of conditional delivery. */
+  conditions: Conditions | undefined
   problem: AppendProblem = AppendProblem.none
-  /**
-   * Set after the wall clock has jumped forward, while deliveries still follow the time from before the jump
-   * (`dateMs`). They switch to the wall clock in `leftMs`. A delay shorter than `leftMs` counts from `dateMs`, or it
-   * would last until the switch. A longer delay counts from the wall clock, or it would end early after the switch.
-   */
-  clockJump: { readonly dateMs: number, readonly leftMs: number } | undefined
+  clockJump: UnconfirmedJump | undefined
 
   begin (): void {
-    this.dueMs = none
+    this.dueMs = this.delayMs = none
+    this.conditions = undefined
     this.idempotencyKey = ''
     this.problem = AppendProblem.none
   }
@@ -78,7 +95,7 @@ export class Schedule implements Terms {
     else if (header.is(names.delayMs)) this.#takeDelay(nowMs, header.decimal())
     else if (header.is(names.level)) this.#takeDelay(nowMs, delayOf(header.decimal()))
     else if (header.is(names.id)) this.#takeId(header.idempotencyKey())
-    else if (isSchedule(header)) this.#fail(AppendProblem.unknownHeader)
+    else if (isSchedule(header)) this.#fail((this.conditions ??= new Conditions()).take(header))
     else return false
     return true
   }
@@ -89,24 +106,22 @@ export class Schedule implements Terms {
   }
 
   #takeDelay (nowMs: number, delayMs: number): void {
-    this.#takeTime(
-      this.clockJump !== undefined && delayMs < this.clockJump.leftMs ? this.clockJump.dateMs : nowMs,
-      delayMs
-    )
+    this.delayMs = delayMs
+    this.#takeTime(dueAfter(delayMs, nowMs, this.clockJump), delayMs)
   }
 
   /** @param atMs  milliseconds since 1970, or -1 if the header's value is not a number */
   #takeMoment (atMs: number): void {
     if (atMs > 0 && atMs < timeMsMin) this.#fail(AppendProblem.seconds)
-    else this.#takeTime(0, atMs)
+    else this.#takeTime(atMs, atMs)
   }
 
-  /** @param delayMs  the delay after `fromMs`; -1 if the value is not a number, NaN if the level does not exist */
-  #takeTime (fromMs: number, delayMs: number): void {
+  /** @param value  the header's delay or moment; -1 if it is not a number, NaN if the level does not exist */
+  #takeTime (dueMs: number, value: number): void {
     if (this.dueMs !== none) this.#fail(AppendProblem.severalTimes)
-    else if (delayMs === none) this.#fail(AppendProblem.malformed)
-    else if (Number.isNaN(delayMs)) this.#fail(AppendProblem.unknownLevel)
-    else this.dueMs = fromMs + delayMs
+    else if (value === none) this.#fail(AppendProblem.malformed)
+    else if (Number.isNaN(value)) this.#fail(AppendProblem.unknownLevel)
+    else this.dueMs = dueMs
   }
 
   /** Records a problem. Only the first one is reported. */

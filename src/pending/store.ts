@@ -36,6 +36,8 @@ export interface RowsWatcher {
   set(row: number): void
   /** Called when a row was removed. Its number may be reused from now on. */
   ended(row: number, id: number, outcome: PendingStatus): void
+  /** Called before the row of an aborted transaction is removed. */
+  aborted?(row: number): void
 }
 
 /** Entries that take effect only together with the next batch. */
@@ -91,6 +93,11 @@ export class PendingStore {
   /** Returns the state that an open row gets if its transaction commits. */
   stateAtCommit (row: number): RowState {
     return this.#statesAtCommit.get(row) ?? RowState.waiting
+  }
+
+  /** Returns the rows that a producer's open transaction has put. */
+  openRowsOf (producerId: number): readonly number[] {
+    return this.#open.get(producerId)?.rows ?? []
   }
 
   /**
@@ -203,6 +210,7 @@ export class PendingStore {
       const state = this.stateAtCommit(row)
       this.#statesAtCommit.delete(row)
       if (!isCommitted) {
+        this.watcher?.aborted?.(row)
         rows.remove(row)
         continue
       }
@@ -229,7 +237,9 @@ export class PendingStore {
    * @param offset  the offset at which the message was delivered, or -1; for a job, the token that ended it
    */
   #ended (row: number, id: number, outcome: PendingStatus, offset: number): void {
-    if (row !== -1 || this.outcomes.of(id) === undefined) this.outcomes.add(id, outcome, offset)
+    // A signal ends without an outcome, as it is no message.
+    const isRemembered = outcome !== PendingStatus.unknown && (row !== -1 || this.outcomes.of(id) === undefined)
+    if (isRemembered) this.outcomes.add(id, outcome, offset)
     if (row === -1) return
     this.rows.remove(row)
     this.watcher?.ended(row, id, outcome)

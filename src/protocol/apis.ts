@@ -18,6 +18,7 @@ import { delayedCancel } from './apis/delayed-cancel.ts'
 import { delayedList } from './apis/delayed-list.ts'
 import { delayedProduce } from './apis/delayed-produce.ts'
 import { delayedQuery } from './apis/delayed-query.ts'
+import { delayedRelease } from './apis/delayed-release.ts'
 import { delayedReschedule } from './apis/delayed-reschedule.ts'
 import { deleteAcls } from './apis/delete-acls.ts'
 import { deleteGroups } from './apis/delete-groups.ts'
@@ -154,6 +155,7 @@ export const apis = {
   delayedQuery,
   delayedCancel,
   delayedReschedule,
+  delayedRelease,
   delayedList,
   halfState,
   scheduleSet,

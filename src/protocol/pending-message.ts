@@ -1,5 +1,5 @@
 /** The fields that the APIs for pending messages share, to identify a message and to describe it. */
-import { array, byteString, int16, int32, int64, int8, string, uuid, zeroUuid } from './schema.ts'
+import { array, bool, byteString, int16, int32, int64, int8, string, uuid, zeroUuid } from './schema.ts'
 
 /** A topic is identified by its name or, if the name is empty, by its id. */
 export const topicName = { name: string().or(''), topicId: uuid().or(zeroUuid) }
@@ -36,7 +36,16 @@ export const pendingMessage = {
    * The offset at which consumers find the message, or -1 if it is not delivered or the broker has forgotten the
    * offset.
    */
-  deliveredOffset: int64().or(-1)
+  deliveredOffset: int64().or(-1),
+  /** -1 if the message has the default priority. */
+  priority: int32().or(-1).tagged(0),
+  /** The delay of a held message, which counts from its release. Until then, `dueMs` is its expiry. */
+  afterReleaseMs: int64().or(-1).tagged(1),
+  /** The idempotency key of the message that this one cancels or releases when it is delivered. */
+  cancels: string().or('').tagged(2),
+  releases: string().or('').tagged(3),
+  /** Whether a signal names the message, and cannot be resolved until a transaction ends. */
+  awaitsTransaction: bool().or(false).tagged(4)
 }
 
 export const messagesResponse = {

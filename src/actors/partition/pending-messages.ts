@@ -10,13 +10,13 @@ export interface PendingName {
 }
 
 /**
- * Queries pending messages, cancels or reschedules delayed ones, or commits or rolls back half messages. The reply,
- * {@link PendingReply}, has the resulting state of each message in request order. It is sent after a ReadIndex round
- * for a query, and after the commit for the other actions.
+ * Queries pending messages, cancels, reschedules or releases delayed ones, or commits or rolls back half messages. The
+ * reply, {@link PendingReply}, has the resulting state of each message in request order. It is sent after a ReadIndex
+ * round for a query, and after the commit for the other actions.
  */
 export interface PendingCommand extends Request {
   readonly kind: 'pending-command'
-  readonly action: 'query' | 'cancel' | 'reschedule' | 'commit' | 'roll-back'
+  readonly action: 'query' | 'cancel' | 'reschedule' | 'release' | 'commit' | 'roll-back'
   /** `dueMs` is in milliseconds since 1970, and applies only to `reschedule`. */
   readonly messages: ReadonlyArray<PendingName & { readonly dueMs?: number }>
 }
@@ -32,6 +32,15 @@ export interface PendingMessage {
   readonly bytes: number
   /** The offset at which consumers find the message; -1 if it is not delivered, or the offset is no longer known. */
   readonly deliveredOffset: number
+  /** This and the following fields are set only for a message that has them. */
+  readonly priority?: number
+  /** The delay of a held message, which counts from its release. */
+  readonly afterReleaseMs?: number
+  /** The idempotency key of the message that this one cancels or releases when it is delivered. */
+  readonly cancels?: string
+  readonly releases?: string
+  /** Whether a signal names the message, and cannot be resolved until a transaction ends. */
+  readonly awaitsTransaction?: boolean
 }
 
 export interface PendingReply extends Reply {

@@ -24,6 +24,10 @@ const staleMax = 65_536
 /** The timeout of one watch request to the wheel. */
 const watchMs = 600_000
 
+/** Whether anything happens to a row in this state at its due time. */
+const isTimed = (state: number): boolean =>
+  state !== 0 && state !== RowState.inDoubt && state !== RowState.open && state !== RowState.signal
+
 export class Alarms {
   readonly #wheel: ActorId
   readonly #rows: () => Rows
@@ -56,6 +60,7 @@ export class Alarms {
 
   /** Registers the row's current due time. */
   set (row: number): void {
+    if (!isTimed(this.#rows().state(row))) return
     const due = this.#rows().due(row)
     if (due <= this.#until) this.#add(row, due)
     else if (!this.#isScanScheduled) this.#scheduleNextScan()
@@ -136,8 +141,7 @@ export class Alarms {
     let isMore = false
     for (let row = 0; row < rows.end; row++) {
       const due = rows.due(row)
-      const state = rows.state(row)
-      if (due <= scheduledUntil || state === 0 || state === RowState.inDoubt || state === RowState.open) continue
+      if (due <= scheduledUntil || !isTimed(rows.state(row))) continue
       if (due <= until) this.#add(row, due)
       else isMore = true
     }

@@ -8,24 +8,29 @@
  *           +--- unreadable body               +--- deposed or truncated: the next leader starts from its own rows
  * ```
  * A row is busy from the moment it is picked. Up to two deliveries are in flight, and they are appended in the order in
- * which they were picked.
+ * which they were picked. A held message expires by the same path, so that after an outage it does not expire before
+ * the earlier message that releases it is delivered.
  */
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import type { Message } from '../../base/effect.ts'
+import { defaultMessagePriority } from '../../base/domain/conditions.ts'
 import type { Offset } from '../../base/domain/ids.ts'
+import { PendingStatus } from '../../base/domain/pending-status.ts'
 import { createdMsOf, recordBytesMax, writeRecord } from '../../pending/body.ts'
+import { carriedSignalOf, priorityOf, putSignal } from '../../pending/conditions.ts'
 import { EntryWriter, joinedFlag } from '../../pending/entries.ts'
+import { isDelayed } from '../../pending/listing.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import { frameRecords } from '../../record/frame-records.ts'
 import { batchHeaderBytes, setLogAppendTime } from '../../record/record-batch.ts'
-import { ControlType } from '../../record/control-types.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from './busy-rows.ts'
 import type { PendingReads } from './reads.ts'
 import type { DiskSpace } from './disk-space.ts'
 import { readBodies, retryLater, type RowBodies } from './row-bodies.ts'
+import type { SignalMetrics, Signals } from './signals.ts'
 import type { TurnShare } from './turn-share.ts'
 import { WriteWindow } from './write-window.ts'
 
@@ -40,7 +45,7 @@ export const deliveryLimits = { busyRowsMax: 65_536 }
 /** The retry interval while too many written bytes are not yet durable, or free disk space must be measured again. */
 const waitMs = 5
 
-/** A due row with a copy of its sort keys, as the row's own may change: `rank` is due time, `subrank` priority. */
+/** A due row with a copy of its sort keys, as the row's own may change: `rank` is priority, `subrank` due time. */
 interface DueRow extends HeapItem {
   readonly row: number
 }
@@ -59,11 +64,11 @@ export interface PendingDeliver extends Message {
   readonly kind: 'pending-deliver'
 }
 
-export interface PendingMetrics {
+export interface PendingMetrics extends SignalMetrics {
   /** Records that a pending message was delivered `lateMs` milliseconds after it was due. */
   delivered(lateMs: number): void
-  /** Records that a pending message was cancelled or rolled back. */
-  cancelled(): void
+  /** Records that a pending message was cancelled, rolled back or replaced, or has expired. */
+  cancelled(outcome: PendingStatus): void
   /** Records deliveries that failed and will be retried. */
   undelivered(count: number): void
 }
@@ -91,6 +96,7 @@ export class Deliveries {
   readonly #reads: PendingReads
   readonly #busy: BusyRows
   readonly #space: DiskSpace
+  readonly #signals: Signals
   readonly #share: TurnShare
   readonly #limits: DeliveriesOptions['limits']
   /** Whether a {@link PendingDeliver} timer is running. */
@@ -104,7 +110,9 @@ export class Deliveries {
   readonly #entries = new EntryWriter()
   #messages = new Uint8Array(0)
 
-  constructor ({ replica, state, reads, metrics, share, limits }: DeliveriesOptions, busy: BusyRows, space: DiskSpace) {
+  constructor (options: DeliveriesOptions, busy: BusyRows, space: DiskSpace, signals: Signals) {
+    const { replica, state, reads, metrics, share, limits } = options
+    this.#signals = signals
     this.window = new WriteWindow(replica.log, share)
     this.#space = space
     this.#state = state
@@ -127,9 +135,11 @@ export class Deliveries {
   due (rows: readonly number[], nowMs: number, { rows: table }: PendingStore): void {
     for (const row of rows) {
       const due = table.due(row)
-      if (table.state(row) === RowState.waiting && due <= nowMs) {
-        this.#due.add({ row, rank: due, subrank: table.rare(row).priority, id: table.id(row) })
-      }
+      const state = table.state(row)
+      if (!isDelayed(state) || due > nowMs) continue
+      // A held message's priority is for its delivery, and must not hasten its expiry.
+      const rank = state === RowState.held ? defaultMessagePriority : priorityOf(table, row)
+      this.#due.add({ row, rank, subrank: due, id: table.id(row) })
     }
   }
 
@@ -224,9 +234,10 @@ export class Deliveries {
       const due = this.#due.first
       if (due === undefined || this.#isPartial) break
       const { row, id } = due
-      // The row has ended or was rescheduled since it became due, or the wheel reported it twice.
-      const isStale = table.state(row) !== RowState.waiting || table.id(row) !== id || table.due(row) !== due.rank ||
-        rows.at(-1) === row
+      // The row has ended or was rescheduled since it became due, or the wheel reported it twice. A row that a signal
+      // blocks is queued again when that is resolved, as an open transaction must not hold up other messages.
+      const isStale = !isDelayed(table.state(row)) || table.id(row) !== id || table.due(row) !== due.subrank ||
+        rows.at(-1) === row || this.#signals.blocks(row)
       // Wait for a row that has a log entry in flight. It may still be due afterwards, for example if the entry only
       // moves its body, and later rows must not overtake it.
       if (!isStale && this.#busy.has(row)) break
@@ -256,21 +267,36 @@ export class Deliveries {
     if (this.#messages.length < size) this.#messages = new Uint8Array(size)
     let at = batchHeaderBytes
     let count = 0
+    const entries = this.#entries
     for (const [i, row] of rows.entries()) {
       const body = bodies[i]
       if (body === undefined) continue
+      if (this.#signals.blocksAppend(row)) {
+        this.#busy.free(row, out)
+        continue
+      }
+      if (table.state(row) === RowState.held) {
+        entries.finish(table.id(row), PendingStatus.expired, 0)
+        continue
+      }
+      entries.deliver(table.id(row))
+      const signal = carriedSignalOf(table, row)
+      if (signal !== undefined) {
+        putSignal(entries, count, signal, wallMs)
+        // The signal's id is the offset of its record. It already blocks the later rows of this delivery.
+        this.#signals.add(this.#replica.log.logEndOffset + 1 + count, signal)
+      }
       at = writeRecord(body, count++, this.#messages, at)
-      this.#entries.deliver(table.id(row))
       // A committed half message has no due time. A producer may also give a time in the past, such as 0 for "now".
       const dueMs = table.state(row) === RowState.waiting ? Math.max(table.due(row), createdMsOf(body)) : wallMs
       this.#metrics.delivered(Math.max(0, wallMs - dueMs))
     }
+    if (entries.count === 0) return
+    const flags = count > 0 ? joinedFlag : 0
+    this.#replica.append(entries.frame(flags, { type: entries.type, offsets: 1, timestampMs: wallMs }), out)
+    if (count === 0) return
     const batch = frameRecords(this.#messages, at, count, wallMs)
     if (this.#limits().usesAppendTime === true) setLogAppendTime(batch, wallMs)
-    this.#replica.append(
-      this.#entries.frame(joinedFlag, { type: ControlType.deliver, offsets: 1, timestampMs: wallMs }),
-      out
-    )
     this.#state.remember(batch, this.#replica.append(batch, out) - count)
     // An oversized buffer is not kept.
     if (this.#messages.length > messagesBytesMax) this.#messages = new Uint8Array(0)

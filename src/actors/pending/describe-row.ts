@@ -1,28 +1,56 @@
 /** Describes a row in responses: its current state or, once it has ended, its outcome. */
+import { SignalAction } from '../../base/domain/conditions.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { PendingStatus } from '../../base/domain/pending-status.ts'
 import { bodyHeadBytes } from '../../pending/body.ts'
-import { RowState } from '../../pending/rows.ts'
+import { afterReleaseMsOf, carriedSignalOf, priorityOf, replacingStateOf } from '../../pending/conditions.ts'
+import { type Rows, RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { PendingMessage } from '../partition/messages.ts'
 
-const statusOf: Readonly<Record<number, PendingStatus>> = {
-  [RowState.waiting]: PendingStatus.waiting,
-  [RowState.prepared]: PendingStatus.prepared,
-  [RowState.inDoubt]: PendingStatus.inDoubt
+/** Returns the state that clients see, or undefined for a row that is no message to them. */
+export function statusOf (rows: Rows, row: number, state = rows.state(row)): PendingStatus | undefined {
+  switch (state) {
+    case RowState.waiting:
+      return PendingStatus.waiting
+    case RowState.held:
+      return PendingStatus.held
+    case RowState.prepared:
+      return PendingStatus.prepared
+    case RowState.inDoubt:
+      return PendingStatus.inDoubt
+    case RowState.signal:
+      return rows.rare(row).idempotencyKey === '' ? undefined : statusOf(rows, row, replacingStateOf(rows, row))
+    case 0:
+    case RowState.open:
+    case RowState.schedule:
+    case RowState.job:
+    case RowState.reserved:
+    case RowState.buried:
+    case RowState.pause:
+    case RowState.done:
+    case RowState.limits:
+      return undefined
+  }
 }
 
+/** @param row  a row that has a {@link statusOf} */
 export function describeRow (row: number, { rows }: PendingStore): PendingMessage {
-  const { idempotencyKey, attempts } = rows.rare(row)
+  const { idempotencyKey, attempts, priority } = rows.rare(row)
+  const state = statusOf(rows, row)!
+  const signal = carriedSignalOf(rows, row)
   return {
     errorCode: ErrorCode.NONE,
     offset: rows.id(row),
     ownId: idempotencyKey === '' ? null : idempotencyKey,
-    state: statusOf[rows.state(row)]!,
+    state,
     dueMs: rows.due(row),
     attempts,
     bytes: rows.bodyBytes(row) - bodyHeadBytes,
-    deliveredOffset: -1
+    deliveredOffset: -1,
+    ...priority !== 0 && { priority: priorityOf(rows, row) },
+    ...state === PendingStatus.held && { afterReleaseMs: afterReleaseMsOf(rows, row) },
+    ...signal && (signal.action === SignalAction.cancel ? { cancels: signal.target } : { releases: signal.target })
   }
 }
 

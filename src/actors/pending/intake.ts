@@ -12,6 +12,7 @@ import { appendErrorCode, AppendProblem, type AppendRejection } from '../../base
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Offset } from '../../base/domain/ids.ts'
 import { packBodies } from '../../pending/body-packer.ts'
+import { schedulesLevel } from '../../base/versions.ts'
 import { DelayedBatch, mayDelay } from '../../pending/delayed-batch.ts'
 import { EntryWriter, joinedFlag, transactionFlag } from '../../pending/entries.ts'
 import { HalfTerms } from '../../pending/half-terms.ts'
@@ -32,6 +33,7 @@ import { RecordError } from '../../record/records.ts'
 import type { PendingReplica, PendingState } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { ClockJump } from '../timing-wheel/messages.ts'
+import type { Signals } from './signals.ts'
 
 export const unpackedBytesMax = 32 * 1024 * 1024
 /**
@@ -39,6 +41,16 @@ export const unpackedBytesMax = 32 * 1024 * 1024
  * and the resulting batch must fit the 32 MiB limit of a message between brokers.
  */
 const writtenBytesMax = 24 * 1024 * 1024
+
+/** Cancels and releases may exceed the limit of pending messages by this many rows, so that a full partition takes them. */
+export const extraSignalsMax = 65_536
+
+export interface IntakeOptions {
+  readonly replica: PendingReplica
+  readonly state: PendingState
+  /** The cluster's feature level; 0 until this thread knows it. By default, all features are allowed. */
+  readonly featureLevel?: () => number
+}
 
 export interface IntakeLimits {
   /** The longest allowed delay. */
@@ -79,6 +91,8 @@ const rejection = (errorCode: ErrorCode, problem: AppendProblem = AppendProblem.
 export class Intake {
   readonly #replica: PendingReplica
   readonly #state: PendingState
+  readonly #featureLevel: IntakeOptions['featureLevel']
+  readonly #signals: Signals
   readonly #entries = new EntryWriter()
   readonly #batch = new DelayedBatch(this.#entries)
   #inFlight: InFlight[] = []
@@ -87,12 +101,14 @@ export class Intake {
   /** Whether all brokers can read compressed bodies. */
   mayCompress = false
 
-  constructor (replica: PendingReplica, state: PendingState) {
+  constructor ({ replica, state, featureLevel }: IntakeOptions, signals: Signals) {
+    this.#featureLevel = featureLevel
+    this.#signals = signals
     this.#replica = replica
     this.#state = state
   }
 
-  /** See {@link Schedule.clockJump}. */
+  /** Delays and holds count from before a jump of the clock that the timing wheel has not accepted yet. */
   setClockJump (clockJump: ClockJump | undefined): void {
     this.#batch.schedule.clockJump = clockJump
   }
@@ -142,36 +158,67 @@ export class Intake {
       ? batch.split(records, payload, nowMs, noLimits, new HalfTerms(limits.halfTimeoutMs))
       : batch.split(records, payload, nowMs, limits)
     if (problem !== AppendProblem.none) return rejection(appendErrorCode(problem), problem, batch.badRecord)
-    if (batch.delayed === 0) return undefined
+    if (this.#entries.count === 0) return undefined
+    const level = batch.hasConditions ? this.#featureLevel?.() ?? schedulesLevel : schedulesLevel
+    if (level === 0) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
+    if (level < schedulesLevel) return rejection(ErrorCode.UNSUPPORTED_VERSION, AppendProblem.conditionsLevel)
     if (Math.max(this.#entries.size, batch.rest?.length ?? 0) > writtenBytesMax) {
       return rejection(ErrorCode.MESSAGE_TOO_LARGE, AppendProblem.tooLarge)
     }
     this.#settle(store)
-    if ((store?.rows.count ?? 0) + this.#rows + batch.delayed > limits.pendingRowsMax) {
-      return rejection(ErrorCode.POLICY_VIOLATION, AppendProblem.tooMany)
+    const free = limits.pendingRowsMax - (store?.rows.count ?? 0) - this.#rows
+    if (batch.delayed > Math.max(0, free)) return rejection(ErrorCode.POLICY_VIOLATION, AppendProblem.tooMany)
+    if (this.#entries.count > free + extraSignalsMax) {
+      return rejection(ErrorCode.POLICY_VIOLATION, AppendProblem.tooManySignals)
     }
-    if (batch.idempotencyKeys.length > 0) {
-      // The keys may be used by entries of an earlier leader that are not applied yet. The client retries.
-      if (!isReady) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
-      const seen = new Set<string>()
-      const taken = batch.idempotencyKeys.findIndex(id =>
-        seen.size === seen.add(id).size || this.#idempotencyKeys.has(id) ||
-        (store !== undefined && (prepares ? store.rows.findHalf(id) : store.rows.findByKey(id)) !== -1)
-      )
-      // The retry of an aborted transaction may arrive before the store has applied the abort. The client retries.
-      if (taken >= 0 && isTransactional(records, 0) && store !== undefined && store.end < this.#replica.highWatermark) {
-        return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
-      }
-      if (taken >= 0) {
-        return rejection(
-          ErrorCode.DUPLICATE_RESOURCE,
-          prepares ? AppendProblem.transactionTaken : AppendProblem.ownIdTaken,
-          batch.idempotencyKeyRecords[taken]
-        )
-      }
+    if (batch.idempotencyKeys.length + batch.signals.length === 0) return this.#append(records, nowMs, out)
+    // The keys may be used by entries of an earlier leader that are not applied yet. The client retries.
+    if (!isReady) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
+    return (prepares ? undefined : this.#checkSignals(records, store)) ?? this.#checkKeys(records, prepares, store) ??
+      this.#append(records, nowMs, out)
+  }
+
+  /**
+   * Rejects a batch that claims a key which an unresolved signal names, because it is not known yet whether the key
+   * will be free. The client retries, unless that cannot help because the signal is its own.
+   */
+  #checkSignals (records: Uint8Array, store: PendingStore | undefined): Taken | undefined {
+    const { idempotencyKeys, idempotencyKeyRecords, signals } = this.#batch
+    const firstSignals = signals.length === 0
+      ? undefined
+      : new Map(signals.map(({ target, index }) => [target, index] as const).reverse())
+    for (const [i, key] of idempotencyKeys.entries()) {
+      const record = idempotencyKeyRecords[i]!
+      const isInBatch = (firstSignals?.get(key) ?? Infinity) < record
+      if (!isInBatch && !this.#signals.names(key)) continue
+      // A store that lags may still count the producer's previous transaction as open.
+      const isOwn = isInBatch || (store !== undefined && store.end >= this.#replica.highWatermark &&
+        this.#signals.isNamedBy(key, producerIdOf(records, 0)))
+      return isOwn
+        ? rejection(ErrorCode.DUPLICATE_RESOURCE, AppendProblem.keySignalled, record)
+        : rejection(ErrorCode.LEADER_NOT_AVAILABLE)
     }
-    const storedCodec = this.mayCompress && !prepares ? limits.waitingCodec ?? codec as Codec : Codec.none
-    return this.#append(records, storedCodec, nowMs, out)
+    return undefined
+  }
+
+  /** Rejects a batch that claims a key which another pending message has. */
+  #checkKeys (records: Uint8Array, prepares: boolean, store: PendingStore | undefined): Taken | undefined {
+    const { idempotencyKeys, idempotencyKeyRecords } = this.#batch
+    const seen = new Set<string>()
+    const taken = idempotencyKeys.findIndex(id =>
+      seen.size === seen.add(id).size || this.#idempotencyKeys.has(id) ||
+      (store !== undefined && (prepares ? store.rows.findHalf(id) : store.rows.findByKey(id)) !== -1)
+    )
+    if (taken === -1) return undefined
+    // The retry of an aborted transaction may arrive before the store has applied the abort. The client retries.
+    if (isTransactional(records, 0) && store !== undefined && store.end < this.#replica.highWatermark) {
+      return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
+    }
+    return rejection(
+      ErrorCode.DUPLICATE_RESOURCE,
+      prepares ? AppendProblem.transactionTaken : AppendProblem.ownIdTaken,
+      idempotencyKeyRecords[taken]
+    )
   }
 
   /** Releases the buffer of earlier batches. */
@@ -188,7 +235,8 @@ export class Intake {
   }
 
   #append (records: Uint8Array, codec: Codec, timestampMs: number, out: Outbox): Taken {
-    const { delayed, idempotencyKeys, rest } = this.#batch
+    const { idempotencyKeys, signals, rest } = this.#batch
+    const rows = this.#entries.count
     const { log } = this.#replica
     const putOffset = log.logEndOffset
     const type = ControlType.put
@@ -209,16 +257,12 @@ export class Intake {
       endOffset = this.#replica.append(rest, out)
       this.#state.remember(rest, putOffset + 1)
     }
-    this.#inFlight.push({ end: endOffset, rows: delayed, idempotencyKeys })
-    this.#rows += delayed
+    const baseOffset = rest === undefined ? putOffset : putOffset + 1 as Offset
+    this.#inFlight.push({ end: endOffset, rows, idempotencyKeys })
+    this.#rows += rows
+    for (const signal of signals) this.#signals.add(baseOffset + signal.index, signal)
     for (const id of idempotencyKeys) this.#idempotencyKeys.add(id)
-    return {
-      errorCode: ErrorCode.NONE,
-      problem: AppendProblem.none,
-      badRecords: [],
-      baseOffset: rest === undefined ? putOffset : putOffset + 1 as Offset,
-      endOffset
-    }
+    return { errorCode: ErrorCode.NONE, problem: AppendProblem.none, badRecords: [], baseOffset, endOffset }
   }
 
   #frame (flags: number, frame: HiddenFrame, codec: Codec): Uint8Array {

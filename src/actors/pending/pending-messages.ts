@@ -3,7 +3,7 @@
  * serves requests about them. It writes all of that into the partition's own log.
  *
  * ```
- *  Intake -> log;  wheel -> Deliveries -> log;  Queries -> log
+ *  Intake -> log;  wheel -> Deliveries -> log;  Queries -> log;  Signals -> log
  * ```
  */
 import type { Message } from '../../base/effect.ts'
@@ -13,6 +13,7 @@ import { PendingStatus } from '../../base/domain/pending-status.ts'
 import { featureRange, schedulesLevel } from '../../base/versions.ts'
 import { nextDue } from '../../pending/listing.ts'
 import { RowState } from '../../pending/rows.ts'
+import { dueAfter } from '../../pending/schedule.ts'
 import type { Outbox, Undeliverable } from '../../runtime/actor.ts'
 import {
   rejection,
@@ -31,13 +32,14 @@ import {
   type PendingDeliver
 } from './deliveries.ts'
 import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
-import { Intake, type IntakeLimits, type Taken } from './intake.ts'
+import { Intake, type IntakeLimits, type IntakeOptions, type Taken } from './intake.ts'
 import { OverdueWatch } from './overdue.ts'
 import { noStore, Pending, type PendingOptions } from './pending.ts'
 import { Queries } from './queries.ts'
 import type { PendingSpaceRead } from './disk-space.ts'
 import type { PendingRetry } from './row-bodies.ts'
 import type { MessageRunsOptions } from './schedules/message-runs.ts'
+import { Signals } from './signals.ts'
 
 /** Resumes postponed work: the wheel was unreachable, or there were too many requests for one turn. */
 interface PendingAgain extends Message {
@@ -60,13 +62,16 @@ export interface PendingSize {
   readonly messages: number
   /** The number of half messages that wait for an operator. */
   readonly inDoubt: number
+  readonly held: number
+  /** The number of committed signals that are not resolved yet. */
+  readonly signals: number
   readonly bytes: number
   /** The size of the segments that are kept only for pending messages. */
   readonly keptBytes: number
 }
-export const nothingPending: PendingSize = { messages: 0, inDoubt: 0, bytes: 0, keptBytes: 0 }
+export const nothingPending: PendingSize = { messages: 0, inDoubt: 0, held: 0, signals: 0, bytes: 0, keptBytes: 0 }
 
-export type PendingMessagesOptions = PendingOptions & Omit<DeliveriesOptions, 'limits'> & {
+export type PendingMessagesOptions = PendingOptions & IntakeOptions & Omit<DeliveriesOptions, 'limits'> & {
   /** The thread's timing wheel. */
   readonly wheel: ActorId
   /** Returns the cluster's feature level as this broker knows it. The default is the highest level. */
@@ -81,6 +86,7 @@ export class PendingMessages extends Pending {
   readonly #queries: Queries
   readonly #halves: HalfMessages
   readonly #alarms: Alarms
+  readonly #signals: Signals
   /** Whether responses are paused until the next turn, because there were too many requests for this one. */
   #isPaused = false
   #overdue: OverdueWatch | undefined
@@ -90,11 +96,18 @@ export class PendingMessages extends Pending {
   constructor (options: PendingMessagesOptions) {
     super(options)
     this.#settings = options
-    this.#intake = new Intake(options.replica, options.state)
-    this.#deliveries = new Deliveries(options, this.busy, this.space)
+    this.#signals = new Signals({
+      replica: options.replica,
+      metrics: options.metrics,
+      busy: this.busy,
+      store: () => this.store!,
+      unblocked: row => this.#alarms.set(row)
+    })
+    this.#intake = new Intake(options, this.#signals)
+    this.#deliveries = new Deliveries(options, this.busy, this.space, this.#signals)
     this.#halves = new HalfMessages(options, this.busy)
     this.#alarms = new Alarms(options.wheel, () => this.store!.rows)
-    this.#queries = new Queries(options.replica, this.busy, options.limits, row => {
+    this.#queries = new Queries(options.replica, this.busy, this.#signals, options.limits, row => {
       // The row's next check may still be registered with the wheel.
       this.#alarms.outdated()
       this.#deliveries.commit(row)
@@ -110,6 +123,8 @@ export class PendingMessages extends Pending {
     return {
       messages: count - rows.countIn(RowState.schedule),
       inDoubt: rows.countIn(RowState.inDoubt),
+      held: rows.countIn(RowState.held),
+      signals: rows.countIn(RowState.signal),
       bytes,
       keptBytes: log.bytes - log.readableSegments.reduce((sum, { size }) => sum + size, 0)
     }
@@ -123,7 +138,7 @@ export class PendingMessages extends Pending {
   }
 
   override get isDelivering (): boolean {
-    return this.#deliveries.isBusy || super.isDelivering
+    return this.#deliveries.isBusy || this.#signals.isDue || super.isDelivering
   }
   get isIdle (): boolean {
     return this.#queries.count === 0
@@ -189,8 +204,14 @@ export class PendingMessages extends Pending {
   endTurn (out: Outbox, now: number): void {
     if (!this.#mayRespond) return
     this.out = out
-    this.#queries.respond(this.store ?? noStore, () => this.#totals(), this.dateMs(now), out)
+    const nowMs = this.dateMs(now)
+    const jump = this.#settings.clockJump?.(now)
+    const time = { nowMs, dueAfter: (delayMs: number) => dueAfter(delayMs, nowMs, jump) }
+    // Signals go first, as they resume requests whose entries belong into this turn.
+    if (this.#signals.isDue) this.#signals.resolve(time.dueAfter, nowMs, out)
+    this.#queries.respond(this.store ?? noStore, () => this.#totals(), time, out)
     this.#deliver(out, now)
+    if (this.isReady) this.#alarms.flush(out)
     if (!this.#mayRespond) return
     this.#isPaused = true
     out.timer<PendingAgain>(nextTurnMs, { kind: 'pending-again' })
@@ -200,6 +221,7 @@ export class PendingMessages extends Pending {
     if (this.replay === undefined) return
     this.#intake.shrink()
     this.#deliveries.shrink()
+    this.#signals.shrink()
     super.shrink(out)
   }
 
@@ -214,28 +236,36 @@ export class PendingMessages extends Pending {
 
   set (row: number): void {
     if (!this.isReady) return
-    if (this.store!.rows.state(row) !== RowState.inDoubt) this.#alarms.set(row)
+    this.#signals.changed(row)
+    this.#alarms.set(row)
     if (!this.busy.has(row)) return
     this.#alarms.outdated()
     this.busy.free(row, this.out)
   }
 
-  ended (row: number, _id: number, outcome: PendingStatus): void {
+  ended (row: number, id: number, outcome: PendingStatus): void {
     if (!this.isReady) return
+    this.#signals.ended(id)
     if (outcome === PendingStatus.delivered) this.#delivered++
-    else {
-      if (outcome === PendingStatus.cancelled) this.#cancelled++
-      this.#settings.metrics.cancelled()
+    else if (outcome !== PendingStatus.unknown) {
+      if (outcome !== PendingStatus.rolledBack) this.#cancelled++
+      this.#settings.metrics.cancelled(outcome)
       this.#alarms.outdated()
     }
     this.#halves.forget(row)
     this.busy.free(row, this.out, outcome)
   }
 
+  aborted (row: number): void {
+    // A leader that is not ready knows signals only if they are the first entries of its log.
+    this.#signals.aborted(row)
+  }
+
   // ---- as leader
 
   protected begin (out: Outbox): void {
     this.#alarms.begin(out)
+    this.#signals.begin()
   }
 
   protected progress (out: Outbox, now: number): void {
@@ -262,6 +292,7 @@ export class PendingMessages extends Pending {
     super.stop(out)
     this.#intake.stop()
     this.#deliveries.stop()
+    this.#signals.stop()
     this.#queries.stop(out)
     this.#halves.stop(out)
   }
@@ -283,7 +314,7 @@ export class PendingMessages extends Pending {
   #totals (): PendingTotals {
     const rows = this.store?.rows
     return {
-      pending: rows?.countIn(RowState.waiting) ?? 0,
+      pending: rows === undefined ? 0 : rows.countIn(RowState.waiting) + rows.countIn(RowState.held),
       pendingBytes: rows?.bytes ?? 0,
       delivered: this.#delivered,
       cancelled: this.#cancelled,
@@ -314,7 +345,7 @@ export class PendingMessages extends Pending {
   get #mayRespond (): boolean {
     // During a leadership transfer, the replica may lose its role before this object is notified.
     return !this.#isPaused && this.replica.role === 'leader' && (this.isReady || this.replay === undefined) &&
-      this.#queries.isDue(this.store ?? noStore)
+      (this.#queries.isDue(this.store ?? noStore) || this.#signals.isDue)
   }
 
   /**
@@ -322,6 +353,6 @@ export class PendingMessages extends Pending {
    * were rescheduled or the clock was set back.
    */
   #retry (rows: readonly number[]): void {
-    for (const row of rows) if (this.store!.rows.state(row) !== 0) this.#alarms.set(row)
+    for (const row of rows) this.#alarms.set(row)
   }
 }

@@ -7,6 +7,8 @@
  *                       -> cancel, change   one entry per row, one batch per turn -> applied: respond
  *                       -> commit           deliver at once -> applied: respond
  * ```
+ * A request about a message first waits for the signals that name it and were committed before the request. If an open
+ * transaction holds those up, a query says so, and a change fails with the retriable CONCURRENT_TRANSACTIONS.
  */
 import {
   rejection,
@@ -22,6 +24,7 @@ import {
 } from '../partition/messages.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { PendingStatus } from '../../base/domain/pending-status.ts'
+import { afterReleaseMsOf } from '../../pending/conditions.ts'
 import { Changed, EntryWriter } from '../../pending/entries.ts'
 import { firstDue, firstHalves } from '../../pending/listing.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
@@ -32,12 +35,30 @@ import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from './busy-rows.ts'
 import type { IntakeLimits } from './intake.ts'
-import { describeGone, describeRow } from './describe-row.ts'
+import { describeGone, describeRow, statusOf } from './describe-row.ts'
+import type { Signals } from './signals.ts'
 
 const queriesMax = 1000
 export const listedMax = 1000
 /** The maximum number of rows that requests examine in one event loop turn. The turn's last request may exceed it. */
 const rowsPerTurnMax = 16_384
+
+/** The states in which each action changes a message. In any other, the response describes the message unchanged. */
+const statesOf: Readonly<Record<PendingCommand['action'], readonly number[]>> = {
+  query: [],
+  cancel: [RowState.waiting, RowState.held],
+  reschedule: [RowState.waiting],
+  release: [RowState.held],
+  commit: [RowState.prepared, RowState.inDoubt],
+  'roll-back': [RowState.prepared, RowState.inDoubt]
+}
+
+/** The time of a turn. */
+export interface TurnTime {
+  readonly nowMs: number
+  /** Returns the time at which a delay that begins now ends. */
+  readonly dueAfter: (delayMs: number) => number
+}
 
 /** A request that does not have a result for each of its messages yet. */
 interface Open {
@@ -51,7 +72,9 @@ export class Queries {
   readonly #busy: BusyRows
   readonly #limits: () => Pick<IntakeLimits, 'delayMsMax'>
   readonly #deliver: (row: number) => void
-  #nowMs = 0
+  readonly #signals: Signals
+  /** The time of the last turn that served requests. */
+  #time!: TurnTime
   readonly #waiting: ReadIndexQueue<PendingRequest>
   /** The started requests. Some of their messages wait for an entry in flight, their own or another operation's. */
   readonly #open = new Set<Open>()
@@ -62,6 +85,7 @@ export class Queries {
   constructor (
     replica: PendingReplica,
     busy: BusyRows,
+    signals: Signals,
     limits: () => Pick<IntakeLimits, 'delayMsMax'>,
     deliver: (row: number) => void
   ) {
@@ -69,6 +93,7 @@ export class Queries {
     this.#replica = replica
     this.#waiting = new ReadIndexQueue(replica, queriesMax)
     this.#busy = busy
+    this.#signals = signals
     this.#deliver = deliver
   }
 
@@ -98,8 +123,8 @@ export class Queries {
    * Serves the requests that are ready. Call it once per turn, so that their entries share a batch. A list request
    * scans all rows, so later requests may have to wait for the next turn.
    */
-  respond (store: PendingStore, totals: () => PendingTotals, nowMs: number, out: Outbox): void {
-    this.#nowMs = nowMs
+  respond (store: PendingStore, totals: () => PendingTotals, time: TurnTime, out: Outbox): void {
+    const { nowMs } = this.#time = time
     for (let left = rowsPerTurnMax; left > 0 && this.#waiting.hasReady(store.end);) {
       const request = this.#waiting.take()
       left -= request.kind === 'pending-command' ? request.messages.length : store.rows.end
@@ -129,35 +154,50 @@ export class Queries {
   #begin (request: PendingCommand, store: PendingStore, out: Outbox): void {
     const open: Open = { request, messages: [], left: request.messages.length }
     this.#open.add(open)
-    for (const index of request.messages.keys()) this.#one(open, index, store, out)
+    for (const index of request.messages.keys()) this.#one(open, index, store.end, store, out)
     if (request.messages.length === 0) this.#settle(open, out)
   }
 
-  #one (open: Open, index: number, store: PendingStore, out: Outbox): void {
+  /** @param signalsEnd  the signals below this offset take effect before the request */
+  #one (open: Open, index: number, signalsEnd: number, store: PendingStore, out: Outbox): void {
     const { action, messages } = open.request
-    const { offset, ownId, dueMs } = messages[index]!
+    const { offset, ownId } = messages[index]!
     const { rows } = store
     const row = ownId === null ? rows.find(offset) : findByKey(rows, ownId, action)
-    if (row === -1 || rows.state(row) === RowState.open) {
-      return this.#respondOne(open, index, describeGone(offset, ownId, store), out)
+    const isGone = statusOf(rows, row) === undefined
+    const describe = (): PendingMessage => isGone ? describeGone(offset, ownId, store) : describeRow(row, store)
+    const key = isHalf(rows, row) ? '' : ownId ?? (isGone ? '' : rows.rare(row).idempotencyKey)
+    // A replacement that is named by its offset may be newer than the request.
+    if (this.#signals.names(key, rows.state(row) === RowState.signal ? Infinity : signalsEnd)) {
+      if (this.#signals.awaitsTransaction(key)) {
+        const errorCode = action === 'query' ? ErrorCode.NONE : ErrorCode.CONCURRENT_TRANSACTIONS
+        return this.#respondOne(open, index, { ...describe(), errorCode, awaitsTransaction: true }, out)
+      }
+      return this.#signals.wait(key, out => this.#one(open, index, signalsEnd, store, out))
     }
-    if (action === 'query') return this.#respondOne(open, index, describeRow(row, store), out)
+    if (isGone || action === 'query') return this.#respondOne(open, index, describe(), out)
     // The row has an entry in flight, whose outcome decides what the request can still do.
     if (this.#busy.has(row)) {
       const id = rows.id(row)
       return this.#busy.wait(row, (outcome, out) => {
         if (!this.#open.has(open)) return
-        if (outcome === undefined) this.#one(open, index, store, out)
+        if (outcome === undefined) this.#one(open, index, signalsEnd, store, out)
+        // The key now belongs to the replacement.
+        else if (outcome === PendingStatus.replaced && ownId !== null) this.#one(open, index, store.end, store, out)
         else this.#respondOne(open, index, describeGone(id, ownId, store), out)
       })
     }
-    // Only delayed messages can be cancelled or rescheduled, and only half messages can be decided. For any other
-    // combination, the response describes the row unchanged.
-    const isHalf = rows.state(row) !== RowState.waiting
-    if (isHalf !== (action === 'commit' || action === 'roll-back')) {
-      return this.#respondOne(open, index, describeRow(row, store), out)
-    }
-    if (action === 'reschedule' && (dueMs ?? 0) > this.#nowMs + this.#limits().delayMsMax) {
+    if (statesOf[action].includes(rows.state(row))) this.#change(open, index, row, store, out)
+    else this.#respondOne(open, index, describe(), out)
+  }
+
+  /** Applies the request's action to a row that is not busy, and responds when its entry is applied. */
+  #change (open: Open, index: number, row: number, store: PendingStore, out: Outbox): void {
+    const { action, messages } = open.request
+    const { ownId, dueMs = 0 } = messages[index]!
+    const { rows } = store
+    const { nowMs, dueAfter } = this.#time
+    if (action === 'reschedule' && dueMs > nowMs + this.#limits().delayMsMax) {
       return this.#respondOne(open, index, { ...describeRow(row, store), errorCode: ErrorCode.POLICY_VIOLATION }, out)
     }
     if (!this.#replica.canAppend) {
@@ -174,7 +214,11 @@ export class Queries {
     else if (action === 'roll-back') this.#ends.finish(id, PendingStatus.rolledBack, 0)
     else if (action === 'commit') this.#deliver(row)
     // A time in the past means now, so that the message does not count as delivered late.
-    else this.#changes.change(id, Changed.due, { due: Math.max(dueMs ?? 0, this.#nowMs) })
+    else if (action === 'reschedule') this.#changes.change(id, Changed.due, { due: Math.max(dueMs, nowMs) })
+    else {
+      const due = dueAfter(afterReleaseMsOf(rows, row))
+      this.#changes.change(id, Changed.due | Changed.state, { due, state: RowState.waiting })
+    }
     this.#busy.wait(row, (outcome, out) => {
       if (!this.#open.has(open)) return
       if (outcome !== undefined) return this.#respondOne(open, index, describeGone(id, ownId, store), out)
@@ -206,7 +250,10 @@ export class Queries {
     totals: PendingTotals,
     out: Outbox
   ): void {
-    const messages = firstDue(store.rows, range, Math.min(range.limit, listedMax)).map(row => describeRow(row, store))
+    const messages = firstDue(store.rows, range, Math.min(range.limit, listedMax)).map(row => {
+      const message = describeRow(row, store)
+      return this.#signals.awaitsTransaction(message.ownId ?? '') ? { ...message, awaitsTransaction: true } : message
+    })
     out.tell<PendingListed>(replyTo, {
       kind: 'pending-listed',
       correlation,
@@ -230,6 +277,8 @@ export class Queries {
     })
   }
 }
+
+const isHalf = (rows: Rows, row: number): boolean => statesOf.commit.includes(rows.state(row))
 
 /** A delayed message and a half message may have the same key, in which case the action says which is meant. */
 function findByKey (rows: Rows, key: string, action: PendingCommand['action']): number {

@@ -2,6 +2,8 @@
  * The reasons for rejecting a batch that an error code alone would not explain. Actors pass the number; the client gets
  * a Kafka error code and a message.
  */
+import { schedulesLevel } from '../versions.ts'
+import { conditionHeaders, messagePriorityMax } from './conditions.ts'
 import { ErrorCode } from './error-code.ts'
 
 export const AppendProblem = {
@@ -23,7 +25,20 @@ export const AppendProblem = {
   pendingCompacted: 15,
   keyMissing: 16,
   tooLargeToCompact: 17,
-  tooLargeUncompressed: 18
+  tooLargeUncompressed: 18,
+  conditionsLevel: 19,
+  targetMalformed: 20,
+  severalSignals: 21,
+  severalKeys: 22,
+  priorityMalformed: 23,
+  holdMalformed: 24,
+  holdWithoutKey: 25,
+  holdWithMoment: 26,
+  holdTooLong: 27,
+  delayMissing: 28,
+  valueMissing: 29,
+  keySignalled: 30,
+  tooManySignals: 31
 } as const
 export type AppendProblem = typeof AppendProblem[keyof typeof AppendProblem]
 
@@ -66,7 +81,8 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
   [
     ErrorCode.INVALID_RECORD,
     'a message has an unknown header that begins with ringmq-delay or ringmq-deliver; ' +
-    'the known ones are ringmq-delay-ms, ringmq-delay-level, ringmq-deliver-at and ringmq-delay-id'
+    'the known ones are ringmq-delay-ms, ringmq-delay-level, ringmq-deliver-at and ringmq-delay-id, ' +
+    `and for conditions ${Object.values(conditionHeaders).join(', ')}`
   ],
   [ErrorCode.INVALID_RECORD, 'a half message cannot be delayed: consumers get it when it is committed'],
   [ErrorCode.POLICY_VIOLATION, 'a topic with cleanup.policy=compact accepts no delayed or half messages'],
@@ -76,6 +92,49 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
     ErrorCode.MESSAGE_TOO_LARGE,
     'a topic with compression.type=uncompressed accepts no batch that decompresses to more than max.message.bytes ' +
     'or 16 MiB'
+  ],
+  [
+    ErrorCode.UNSUPPORTED_VERSION,
+    `conditions and priorities of delayed messages need feature level ${schedulesLevel}; ` +
+    'upgrade all brokers, then run: ringmq cluster upgrade'
+  ],
+  [
+    ErrorCode.INVALID_RECORD,
+    'ringmq-delay-cancel, ringmq-delay-release or ringmq-delay-replace is not a text of 1 to 255 bytes'
+  ],
+  [
+    ErrorCode.INVALID_RECORD,
+    'a message has more than one header ringmq-delay-cancel or ringmq-delay-release; send a message for each'
+  ],
+  [ErrorCode.INVALID_RECORD, 'a message has more than one idempotency key in ringmq-delay-replace and ringmq-delay-id'],
+  [ErrorCode.INVALID_RECORD, `ringmq-delay-priority is not one whole number from 0 to ${messagePriorityMax}`],
+  [ErrorCode.INVALID_RECORD, 'ringmq-delay-hold-ms is not one whole number in decimal digits'],
+  [ErrorCode.INVALID_RECORD, 'a held message needs an idempotency key (ringmq-delay-id), by which it is released'],
+  [
+    ErrorCode.INVALID_RECORD,
+    'a held message cannot have ringmq-deliver-at; its ringmq-delay-ms or ringmq-delay-level counts from its release'
+  ],
+  [
+    ErrorCode.INVALID_RECORD,
+    'the hold and the delay together exceed the topic setting ringmq.delay.max, which is 40 days by default'
+  ],
+  [
+    ErrorCode.INVALID_RECORD,
+    'ringmq-delay-replace, ringmq-delay-priority and ringmq-delay-id need a delay or a hold; ' +
+    'for delivery at once, add ringmq-delay-ms=0'
+  ],
+  [
+    ErrorCode.INVALID_RECORD,
+    'a delayed or held message cancels or releases when it is delivered, so its value must not be null'
+  ],
+  [
+    ErrorCode.DUPLICATE_RESOURCE,
+    'an earlier message of this batch or transaction names the same idempotency key; ' +
+    'use ringmq-delay-replace in place of ringmq-delay-id'
+  ],
+  [
+    ErrorCode.POLICY_VIOLATION,
+    'too many cancels and releases are unresolved in this partition; is a transaction still open?'
   ]
 ]
 

@@ -283,6 +283,18 @@ export const metrics = {
   pendingKeptBytes: gauge('pending_kept_bytes', 'Bytes of files that are retained only for pending messages'),
   pendingDelivered: counter('pending_delivered_total', 'Pending messages delivered'),
   pendingCancelled: counter('pending_cancelled_total', 'Pending messages cancelled or rolled back'),
+  pendingHeld: gauge('pending_held_messages', 'Messages that wait for a release, in partitions that this broker leads'),
+  pendingReplaced: counter('pending_replaced_total', 'Pending messages replaced by a later one with the same key'),
+  pendingExpired: counter('pending_expired_total', 'Held messages that were not released in time'),
+  signals: counter('signals_total', 'Cancels, releases and replacements by header that were resolved'),
+  signalsUnmatched: counter(
+    'signals_unmatched_total',
+    'Cancels and releases by header that found no pending message with their key in their partition'
+  ),
+  signalsWaiting: gauge(
+    'signals_waiting',
+    'Committed cancels, releases and replacements that are not resolved yet, in partitions that this broker leads'
+  ),
   pendingRetried: counter('pending_retried_total', 'Deliveries of pending messages that failed and were retried'),
   pendingLateSeconds: histogram('pending_late_seconds', 'Time from the due time of a message to its delivery', [
     0.001,

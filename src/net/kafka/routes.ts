@@ -190,6 +190,7 @@ export const routes: Routes = {
   delayedQuery: pendingHandler('query'),
   delayedCancel: pendingHandler('cancel'),
   delayedReschedule: pendingHandler('reschedule'),
+  delayedRelease: pendingHandler('release'),
   delayedList: handleDelayedList
 }
 

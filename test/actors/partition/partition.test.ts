@@ -116,6 +116,7 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
         delivered: () => {},
         cancelled: () => {},
         undelivered: () => {},
+        signalled: () => {},
         abortedLost: () => {},
         compacted: () => {},
         rejectingTransactions: () => {},

@@ -151,6 +151,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
             },
             cancelled: () => {},
             undelivered: () => {},
+            signalled: () => {},
             abortedLost: producerId => {
               this.lost.push(producerId)
             },

@@ -20,7 +20,7 @@ const pendingCases = [
       'by id': { ...writes, request: facts => ({ timeoutMs, topics: topicsWith(byId(facts), batch) }) }
     })
   ),
-  ...(['delayedCancel', 'delayedReschedule', 'halfCommit', 'halfRollback'] as const).flatMap(api =>
+  ...(['delayedCancel', 'delayedReschedule', 'delayedRelease', 'halfCommit', 'halfRollback'] as const).flatMap(api =>
     casesOf(api, { 'a message': { ...writes, request: facts => ({ topics: topicsWith(facts, message) }) } })
   ),
   ...casesOf('delayedQuery', {

@@ -103,6 +103,7 @@ export const recordRules: Rules<RecordApi> = {
   delayedQuery: eachTopic(unless(holds(Write, topic), reads), {}),
   delayedCancel: eachTopic(writes, {}),
   delayedReschedule: eachTopic(writes, {}),
+  delayedRelease: eachTopic(writes, {}),
   delayedList: branch(isTotalsOnly, eachTopic(describes, {}), eachTopic(reads, {})),
 
   halfPrepare: eachTopic(writes, {}),

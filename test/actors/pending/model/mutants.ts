@@ -51,7 +51,7 @@ export const mutants: Readonly<Record<string, Mutant>> = {
     found: /has other rows than its log says/
   },
   'a row is known by its number alone': {
-    changes: change('deliveries.ts', ' || table.id(row) !== id || table.due(row) !== due.rank', ''),
+    changes: change('deliveries.ts', ' || table.id(row) !== id || table.due(row) !== due.subrank', ''),
     scenario: 'a number used again',
     found: /./
   },

@@ -337,7 +337,7 @@ export class Site implements PendingReplica {
       wheel: wheelId,
       limits: () => limits,
       wallMs: now => now,
-      metrics: { delivered: () => {}, cancelled: () => {}, undelivered: () => {} },
+      metrics: { delivered: () => {}, cancelled: () => {}, undelivered: () => {}, signalled: () => {} },
       reads: {
         batches: ({ segmentBase, position, bytes }, _bytesMax, done) =>
           done(this.log.readFile(segmentBase, position, bytes), position),
