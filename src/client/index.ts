@@ -40,6 +40,7 @@ export type { FetchOptions, FetchResult, Reader, ReaderOptions, ReadFrom } from 
 export type { Table, TableChange, TableInput, TableOptions } from './table/table.ts'
 export type { PortionContext, PortionWorker } from './consumer/batch-work.ts'
 export type { ConsumedMessage, NextOffset } from './consumer/consumed-message.ts'
+export type { DelayConditions } from './delayed/delay-conditions.ts'
 export type {
   DelayedMessage,
   DelayedOutcome,

@@ -1,6 +1,8 @@
-/** Implements `delay send`, `query`, `cancel`, `reschedule`, `list`, `stats` and `why`. */
+/** Implements `delay send`, `query`, `cancel`, `release`, `reschedule`, `list`, `stats` and `why`. */
 import { systemClock } from '../../base/clock.ts'
+import { messagePriorityMax } from '../../base/domain/conditions.ts'
 import { delayLevels } from '../../base/domain/delay-levels.ts'
+import { conditionsProblem, type DelayConditions } from '../../client/delayed/delay-conditions.ts'
 import { partitionTotals, type PartitionTotals } from '../../client/delayed/delayed-list.ts'
 import type { DelayedMessage, MessageName } from '../../client/delayed/delayed-message.ts'
 import { type DelayLevel, DelayedProducer } from '../../client/delayed/delayed-producer.ts'
@@ -23,6 +25,12 @@ export interface DelayFlags extends ClientFlags {
   readonly after?: string
   readonly at?: string
   readonly level?: string
+  readonly replace?: boolean
+  readonly hold?: string
+  readonly cancel?: string
+  readonly release?: string
+  readonly priority?: string
+  readonly partitionBy?: string
   readonly from?: string
   readonly until?: string
 }
@@ -43,7 +51,9 @@ async function open ({ cluster }: Session): Promise<Opened> {
 
 export async function sendDelayed (session: Session, flags: DelayFlags): Promise<void> {
   const topic = requireTopic(session.config)
-  const { after, at, level, ownId: ownIds = [], message: value, key, json } = flags
+  const { at, level, ownId: ownIds = [], message: value, key, json } = flags
+  const needsNoTime = (flags.hold ?? flags.cancel ?? flags.release) !== undefined && (at ?? level) === undefined
+  const after = flags.after ?? (needsNoTime ? '0s' : undefined)
   if (value === undefined) throw new CliError('no text given; use --message TEXT', exitCode.usage)
   if (ownIds.length > 1) {
     throw new CliError('a message can have only one idempotency key; use --own-id once', exitCode.usage)
@@ -61,7 +71,7 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
   const atMs = at === undefined ? undefined : parseMoment('--at', at)
   const afterMs = after === undefined ? undefined : parseDelay(after)
   const message = { topic, value, key, headers: Object.fromEntries((flags.header ?? []).map(headerOf)) }
-  const options = { ownId: ownIds[0] }
+  const options = conditionsOf(flags)
 
   const { producer } = await open(session)
   const isNew = (await session.cluster.existingTopics([topic])).length === 0
@@ -75,10 +85,29 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
   show([await producer.query(id)], json)
 }
 
+function conditionsOf (flags: DelayFlags): DelayConditions {
+  const { ownId: [ownId] = [], replace, hold, cancel, release, priority, partitionBy } = flags
+  if (priority !== undefined && !(/^\d+$/.test(priority) && Number(priority) <= messagePriorityMax)) {
+    reject('--priority', priority, `a whole number from 0 to ${messagePriorityMax}`)
+  }
+  const conditions = {
+    ownId,
+    replace,
+    hold: hold === undefined ? undefined : parseDelay(hold, '--hold'),
+    cancel,
+    release,
+    priority: priority === undefined ? undefined : Number(priority),
+    partitionBy
+  }
+  const problem = conditionsProblem(conditions, flags.at !== undefined)
+  if (problem === undefined) return conditions
+  throw new CliError(problem.message.replace('ownId', '--own-id').replace('partitionBy', '--partition-by'), exitCode.usage)
+}
+
 /** The broker enforces the topic's limit. Only a delay that is too large to be sent is rejected here. */
-function parseDelay (text: string): number {
-  const ms = parseSpan('--after', text)
-  return Number.isSafeInteger(ms) ? ms : reject('--after', text, 'a duration up to the topic setting ringmq.delay.max')
+function parseDelay (text: string, flag = '--after'): number {
+  const ms = parseSpan(flag, text)
+  return Number.isSafeInteger(ms) ? ms : reject(flag, text, 'a duration up to the topic setting ringmq.delay.max')
 }
 
 function headerOf (text: string): [name: string, value: string] {
@@ -98,6 +127,12 @@ export async function cancelDelayed (session: Session, flags: DelayFlags, ids: r
   showChanged(await Promise.all(names.map(async name => await producer.cancel(name))), 'cancelled', flags.json)
 }
 
+export async function releaseDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
+  const names = namesOf(session, flags, ids)
+  const { producer } = await open(session)
+  showChanged(await Promise.all(names.map(async name => await producer.release(name))), 'released', flags.json)
+}
+
 export async function rescheduleDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
   const names = namesOf(session, flags, ids)
   const { at, after } = flags
@@ -108,7 +143,7 @@ export async function rescheduleDelayed (session: Session, flags: DelayFlags, id
     ? Math.round(systemClock.wallMs() + parseDelay(after!))
     : parseMoment('--at', at)
   const { producer } = await open(session)
-  showChanged(await Promise.all(names.map(async name => await producer.reschedule(name, atMs))), 'waiting', flags.json)
+  showChanged(await Promise.all(names.map(async name => await producer.reschedule(name, atMs))), 'rescheduled', flags.json)
 }
 
 export async function listDelayed (session: Session, flags: DelayFlags): Promise<void> {
@@ -182,7 +217,7 @@ export async function explainDelayed (session: Session, flags: DelayFlags, ids: 
 }
 
 /** Returns the messages that the arguments identify, by id or by idempotency key. */
-function namesOf (session: Session, { ownId = [] }: DelayFlags, ids: readonly string[]): MessageName[] {
+function namesOf (session: Session, { ownId = [], partitionBy }: DelayFlags, ids: readonly string[]): MessageName[] {
   const wrong = ids.find(id => parseMessageId(id) === undefined)
   if (wrong !== undefined) {
     throw new CliError(
@@ -197,7 +232,7 @@ function namesOf (session: Session, { ownId = [] }: DelayFlags, ids: readonly st
   if (ids.length + ownId.length === 0) {
     throw new CliError('no message named; use its id, or --topic NAME --own-id ID', exitCode.usage)
   }
-  return [...ids, ...ownId.map(ownId => ({ topic: requireTopic(session.config), ownId }))]
+  return [...ids, ...ownId.map(ownId => ({ topic: requireTopic(session.config), ownId, partitionBy }))]
 }
 
 function show (messages: readonly DelayedMessage[], json: boolean | undefined): void {
@@ -208,16 +243,17 @@ function show (messages: readonly DelayedMessage[], json: boolean | undefined): 
 /** @throws CliError  some messages could no longer be changed */
 function showChanged (
   messages: readonly DelayedMessage[],
-  wanted: 'waiting' | 'cancelled',
+  change: 'rescheduled' | 'released' | 'cancelled',
   json: boolean | undefined
 ): void {
+  const wanted = change === 'cancelled' ? change : 'waiting'
   const done = messages.filter(({ state }) => state === wanted)
   if (json === true) show(messages, json)
   else show(done, json)
   const left = messages.filter(({ state }) => state !== wanted)
   if (left.length > 0) {
     throw new CliError(
-      `${plural(left.length, 'message')} cannot be ${wanted === 'waiting' ? 'rescheduled' : wanted}: ${
+      `${plural(left.length, 'message')} cannot be ${change}: ${
         left.map(message => messageAsText(message, systemClock.wallMs())).join('; ')
       }`,
       exitCode.rejected

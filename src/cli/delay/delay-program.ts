@@ -7,13 +7,14 @@ export function addDelayCommands (program: Command): void {
   const add = addClientGroup(
     program,
     'delay',
-    'send messages that are delivered later; query, reschedule and cancel them',
+    'send messages that are delivered later; query, reschedule, release and cancel them',
     () => import('./delay-commands.ts')
   )
   const named = (command: Command): Command =>
     command
       .option('--topic <name>', 'topic, for --own-id')
       .option('--own-id <id>', 'idempotency key, in place of the message id; repeat it for more', collect)
+      .option('--partition-by <text>', 'the text that chose the partition, if it was not the idempotency key')
   const when = (command: Command): Command =>
     command
       .option('--after <duration>', 'deliver after a delay such as 90s, 30m or P1D')
@@ -22,7 +23,8 @@ export function addDelayCommands (program: Command): void {
   when(
     add('send', 'send a message that is delivered later; prints its id', [
       "send --topic orders --message 'check payment' --after 30m",
-      'send --topic orders --message hello --at 2026-12-31T18:00:00Z --own-id order-17'
+      'send --topic orders --message hello --at 2026-12-31T18:00:00Z --own-id order-17',
+      "send --topic orders --message 'ship it' --own-id ship-17 --hold 1d --replace"
     ], commands => commands.sendDelayed)
   )
     .option('--topic <name>', 'topic')
@@ -31,6 +33,12 @@ export function addDelayCommands (program: Command): void {
     .option('--header <name=value>', 'a header; repeat it for more', collect)
     .option('--own-id <id>', 'idempotency key: another message with this key is rejected while this one waits', collect)
     .option('--level <level>', 'deliver after a predefined delay: 1 to 18, or 1s 5s 10s 30s 1m … 10m 20m 30m 1h 2h')
+    .option('--replace', 'cancel the pending message with the same --own-id, instead of being rejected')
+    .option('--hold <duration>', 'hold it until it is released, at most this long; --after counts from the release')
+    .option('--cancel <own-id>', 'when it is delivered, cancel the message with this idempotency key')
+    .option('--release <own-id>', 'when it is delivered, release the held message with this idempotency key')
+    .option('--priority <n>', 'among due messages the smallest goes first (default: 1024)')
+    .option('--partition-by <text>', 'choose the partition by this text; the same for all messages of a chain')
   named(add(
     'query [ids...]',
     'show the state or outcome of messages',
@@ -39,16 +47,22 @@ export function addDelayCommands (program: Command): void {
   ))
   named(add(
     'cancel [ids...]',
-    'cancel waiting messages',
+    'cancel waiting or held messages',
     ['cancel --topic orders --own-id order-17'],
     commands => commands.cancelDelayed
+  ))
+  named(add(
+    'release [ids...]',
+    'release held messages; their delays count from now',
+    ['release --topic orders --own-id ship-17'],
+    commands => commands.releaseDelayed
   ))
   when(
     named(add('reschedule [ids...]', 'change the delivery time of waiting messages', [
       'reschedule --topic orders --own-id order-17 --after 2h'
     ], commands => commands.rescheduleDelayed))
   )
-  add('list', 'list the waiting messages of a topic by due time', [
+  add('list', 'list the waiting and held messages of a topic by due time', [
     'list --topic orders',
     'list --topic orders --from 2026-12-31 --until 2027-01-01 --count 1000'
   ], commands => commands.listDelayed)

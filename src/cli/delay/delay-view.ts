@@ -48,17 +48,30 @@ const distanceAsText = (dueMs: number, nowMs: number): string =>
 
 export function messagesAsText (messages: readonly DelayedMessage[], nowMs: number): string {
   const named = messages.some(({ ownId }) => ownId !== null)
-  const table = new Table(['id', ...named ? ['own id'] : [], 'due', '', 'size'])
-  for (const { id, ownId, due, bytes } of messages) {
+  const conditions = messages.map(conditionsAsText)
+  const isConditional = conditions.some(text => text !== '')
+  const table = new Table(['id', ...named ? ['own id'] : [], 'due', '', 'size', ...isConditional ? ['conditions'] : []])
+  for (const [index, { id, ownId, due, bytes }] of messages.entries()) {
     table.push([
       id ?? unknown,
       ...named ? [ownId ?? ''] : [],
       due?.toISOString() ?? unknown,
       due === null ? '' : distanceAsText(due.getTime(), nowMs),
-      formatBytes(bytes)
+      formatBytes(bytes),
+      ...isConditional ? [conditions[index]!] : []
     ])
   }
   return table.toString()
+}
+
+function conditionsAsText ({ state, priority, cancels, releases, awaitsTransaction }: DelayedMessage): string {
+  return [
+    state === 'held' && 'held, expires when due',
+    priority !== undefined && `priority ${priority}`,
+    cancels !== undefined && `cancels ${cancels}`,
+    releases !== undefined && `releases ${releases}`,
+    awaitsTransaction === true && 'waits for a transaction'
+  ].filter(text => text !== false).join('; ')
 }
 
 const countHead = ['waiting', 'size', 'next due', 'delivered', 'cancelled', 'failed']

@@ -7,7 +7,7 @@ import { formatAddress } from '../../base/address.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { slotsLevel } from '../../base/domain/message-slots.ts'
 import { pendingLevel } from '../../base/domain/pending-level.ts'
-import { levelFeature } from '../../base/versions.ts'
+import { levelFeature, schedulesLevel } from '../../base/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { apiVersions } from '../../protocol/apis/api-versions.ts'
 import { BrokerError } from '../errors/broker-error.ts'
@@ -23,6 +23,7 @@ export interface OwnFeature {
 }
 
 const delayedMessages: OwnFeature = { name: 'delayed messages', level: pendingLevel }
+export const heldMessages: OwnFeature = { name: 'held messages', level: schedulesLevel }
 export const orderedMessages: OwnFeature = { name: 'ordered messages', level: slotsLevel }
 
 /** Sends an extension request. @throws BrokerError  UNSUPPORTED_VERSION if the broker does not know the API */

@@ -2,7 +2,7 @@
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 import type { Outage } from '../deadlines.ts'
-import { requestExtension } from './extension-apis.ts'
+import { heldMessages, type OwnFeature, requestExtension } from './extension-apis.ts'
 import type { KnownTopic, TopicRouter } from './topic-router.ts'
 
 export type PartitionResponse<A extends AnyApi> = ResponseToRead<A>['topics'][number]['partitions'][number]
@@ -19,6 +19,9 @@ const rights: Readonly<Record<string, string>> = {
   delayedList: 'Read',
   halfState: 'Read'
 }
+
+/** The feature of each API that is newer than delayed messages. */
+const features: Readonly<Record<string, OwnFeature>> = { delayedRelease: heldMessages }
 
 /**
  * Sends a request to the partition's leader, and retries after retriable errors.
@@ -39,7 +42,7 @@ export async function requestPartition<A extends AnyApi> (
         ...more,
         topics: [{ topicId: id.replaceAll('-', ''), partitions: [partition] }]
       } as RequestToWrite<A>
-      const { topics } = await requestExtension(connection, api, request) as {
+      const { topics } = await requestExtension(connection, api, request, features[api.name]) as {
         topics: ReadonlyArray<{ partitions: ReadonlyArray<PartitionResponse<A>> }>
       }
       const response = topics[0]!.partitions[0]!

@@ -5,6 +5,8 @@ import { PendingStatus } from '../../base/domain/pending-status.ts'
 export interface OwnName {
   readonly topic: string
   readonly ownId: string
+  /** The option `partitionBy` that the message was sent with, or its record's key if another client sent it. */
+  readonly partitionBy?: string | undefined
 }
 /** Identifies a delayed message, either by its id or by its topic and `ownId`. */
 export type MessageName = string | OwnName
@@ -20,11 +22,12 @@ export interface DelayedMessage {
   readonly partition: number | null
   /**
    * A delayed message is `waiting`, `delivered` or `cancelled`. `ended` means that it was delivered or cancelled so
-   * long ago that the broker has forgotten which, and `unknown` that there is no such message. A half message can also
-   * be `prepared` (undecided), `inDoubt` (waiting for an operator) or `rolledBack` (dropped).
+   * long ago that the broker has forgotten which, and `unknown` that there is no such message. With conditions, it can
+   * also be `held`, `expired` (not released in time) or `replaced`. A half message can be `prepared` (undecided),
+   * `inDoubt` (waiting for an operator) or `rolledBack` (dropped).
    */
   readonly state: keyof typeof PendingStatus
-  /** When the message will be delivered, or null if it is not waiting. */
+  /** When the message will be delivered or, if it is held, when it expires; null if it has ended. */
   readonly due: Date | null
   /** The size of the key, value and headers, or 0 if it is no longer known. */
   readonly bytes: number
@@ -33,6 +36,16 @@ export interface DelayedMessage {
    * has since forgotten the offset.
    */
   readonly deliveredOffset: number | null
+  /** This and the following fields are present only while a pending message has them. */
+  readonly priority?: number
+  /** The delay of a held message in milliseconds, which counts from its release. */
+  readonly afterReleaseMs?: number
+  /** The `ownId` of the message that this one cancels when it is delivered. */
+  readonly cancels?: string
+  /** The `ownId` of the message that this one releases when it is delivered. */
+  readonly releases?: string
+  /** A cancel, release or replacement names the message, and is undecided until an open transaction ends. */
+  readonly awaitsTransaction?: true
 }
 
 /** How a delayed message has ended. */
@@ -59,11 +72,12 @@ export type OutcomeListener = (outcome: DelayedOutcome) => unknown
 export interface DelayedStats {
   /** The sum of `pending`, `delivered` and `cancelled`. */
   readonly total: number
-  /** The number of messages that are waiting for delivery. */
+  /** The number of messages that are waiting for delivery, including held ones. */
   readonly pending: number
   /** The total size of the waiting messages and of undecided half messages. */
   readonly pendingBytes: number
   readonly delivered: number
+  /** Includes replaced and expired messages. */
   readonly cancelled: number
   /** The number of delivery attempts that failed. The broker retries them. */
   readonly failed: number

@@ -7,6 +7,7 @@ import { ErrorCode, isRetriable } from '../../base/domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { delayedCancel } from '../../protocol/apis/delayed-cancel.ts'
 import { delayedQuery } from '../../protocol/apis/delayed-query.ts'
+import { delayedRelease } from '../../protocol/apis/delayed-release.ts'
 import { delayedReschedule } from '../../protocol/apis/delayed-reschedule.ts'
 import { halfCommit } from '../../protocol/apis/half-commit.ts'
 import { halfRollback } from '../../protocol/apis/half-rollback.ts'
@@ -24,6 +25,7 @@ const apis = {
   query: delayedQuery,
   cancel: delayedCancel,
   reschedule: delayedReschedule,
+  release: delayedRelease,
   commit: halfCommit,
   rollback: halfRollback
 } as const
@@ -46,6 +48,7 @@ export class DelayedMessages {
     query: new Accumulators(),
     cancel: new Accumulators(),
     reschedule: new Accumulators(),
+    release: new Accumulators(),
     commit: new Accumulators(),
     rollback: new Accumulators()
   }
@@ -62,7 +65,7 @@ export class DelayedMessages {
       const topic = this.#knownTopic(name) ?? await this.#findTopic(name)
       if (topic === undefined) return unknown(name, undefined)
       const partition = 'ownId' in name
-        ? keyPartition(Buffer.from(name.ownId), topic.partitions.length)
+        ? keyPartition(Buffer.from(name.partitionBy ?? name.ownId), topic.partitions.length)
         : name.partition
       if (partition >= topic.partitions.length) return unknown(name, topic)
       const target = 'ownId' in name
@@ -73,10 +76,7 @@ export class DelayedMessages {
       let row = (await response)[index]
       if (row !== undefined && isRetriable(row.errorCode)) row = await this.#retry(action, topic, partition, target)
       if (row === undefined) return unknown(name, undefined)
-      check(
-        row.errorCode,
-        row.errorCode === ErrorCode.POLICY_VIOLATION ? appendProblemText(AppendProblem.tooLate) : null
-      )
+      checkRow(row)
       return describe(topic, partition, row)
     } finally {
       this.#admission.leave(0)
@@ -94,7 +94,7 @@ export class DelayedMessages {
       const { batch, response } = this.#filling(action, topic, partition)
       const index = batch.push(target) - 1
       const row = (await response)[index]
-      if (row !== undefined) check(row.errorCode)
+      if (row !== undefined) checkRow(row)
       return row
     }, error => error instanceof BrokerError && error.canRetry)
   }
@@ -136,6 +136,15 @@ export class DelayedMessages {
   }
 }
 
+const causes: Readonly<Record<number, string>> = {
+  [ErrorCode.POLICY_VIOLATION]: appendProblemText(AppendProblem.tooLate),
+  [ErrorCode.CONCURRENT_TRANSACTIONS]: 'a cancel, release or replacement of the message waits for an open transaction'
+}
+
+function checkRow ({ errorCode }: PendingRow): void {
+  check(errorCode, causes[errorCode] ?? null)
+}
+
 function unknown (name: MessagePlace | OwnName, topic: KnownTopic | undefined): DelayedMessage {
   return {
     id: 'ownId' in name ? null : formatMessageId(name),
@@ -153,8 +162,9 @@ function unknown (name: MessagePlace | OwnName, topic: KnownTopic | undefined): 
 export function describe (
   { id, name }: KnownTopic,
   partition: number,
-  { offset, ownId, state, dueMs, bytes, deliveredOffset }: PendingRow
+  row: PendingRow
 ): DelayedMessage {
+  const { offset, ownId, state, dueMs, bytes, deliveredOffset, priority, afterReleaseMs, cancels, releases } = row
   return {
     id: offset < 0 ? null : messageIdPrefix(id, partition) + offset,
     ownId,
@@ -163,6 +173,11 @@ export function describe (
     state: stateNames[state] ?? 'unknown',
     due: dueMs < 0 ? null : new Date(dueMs),
     bytes,
-    deliveredOffset: deliveredOffset < 0 ? null : deliveredOffset
+    deliveredOffset: deliveredOffset < 0 ? null : deliveredOffset,
+    ...priority >= 0 && { priority },
+    ...afterReleaseMs >= 0 && { afterReleaseMs },
+    ...cancels !== '' && { cancels },
+    ...releases !== '' && { releases },
+    ...row.awaitsTransaction && { awaitsTransaction: true }
   }
 }

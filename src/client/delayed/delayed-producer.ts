@@ -19,7 +19,16 @@ import {
   topicProblem,
   unlessAborted
 } from '../arguments.ts'
-import type { DelayedMessage, DelayedStats, MessageName, OutcomeListener } from './delayed-message.ts'
+import {
+  conditionNames,
+  conditionsProblem,
+  type DelayConditions,
+  keyProblem,
+  optionalKeyProblem,
+  partitionChoosers,
+  partitionKeyOf
+} from './delay-conditions.ts'
+import type { DelayedMessage, DelayedStats, MessageName, OutcomeListener, OwnName } from './delayed-message.ts'
 import type { DelayedReports } from './delayed-list.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
 import type { Delay, DelayedWriter } from './delayed-writer.ts'
@@ -67,13 +76,7 @@ export interface DelayedProducerOptions<Key = Bytes, Value = Bytes> extends Seri
 }
 
 /** Options of the calls that send a delayed message. */
-export interface DelayOptions extends CallOptions {
-  /**
-   * An idempotency key of 1 to 255 bytes. While a message with this key is pending, another one is rejected with the
-   * code `DUPLICATE_RESOURCE`. The key also selects the partition, overriding the message's `key` and `partition`.
-   */
-  readonly ownId?: string | undefined
-}
+export interface DelayOptions extends DelayConditions, CallOptions {}
 
 /** Options of `delayedProducer.list`. */
 export interface ListOptions extends CallOptions {
@@ -221,7 +224,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 
   /**
    * Changes a message's delivery time. The returned state is `waiting` on success, and otherwise says how the message
-   * had already ended.
+   * had already ended. A held message stays unchanged.
    *
    * @example await delayed.reschedule(id, Date.now() + 60_000)
    */
@@ -232,7 +235,17 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Lists the waiting messages of a topic in order of their due time.
+   * Releases a held message, whose delay counts from now. The returned state is `waiting` on success, also if the
+   * message was released before, and otherwise says how it had already ended.
+   *
+   * @example const { state, due } = await delayed.release({ topic: 'orders', ownId: 'order-17' })
+   */
+  release (message: MessageName, options?: CallOptions): Promise<DelayedMessage> {
+    return this.#request('release', message, undefined, options)
+  }
+
+  /**
+   * Lists the waiting and held messages of a topic in order of their due time.
    *
    * @example for await (const { id, due } of delayed.list({ topic: 'orders' })) console.log(id, due)
    */
@@ -331,7 +344,6 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     value: number,
     options: DelayOptions | undefined
   ): Promise<{ id: string }> {
-    const ownId = options?.ownId
     let message: RawMessage
     try {
       message = serialized(given, this.#serializers)
@@ -339,15 +351,17 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
       return Promise.reject(problem)
     }
     const problem = messageToSendProblem(message, 'key', delayedFields) ?? optionsProblem(options, delayOptionNames) ??
-      (ownId === undefined ? undefined : ownIdProblem(ownId)) ??
+      (options === undefined ? undefined : conditionsProblem(options, header === 'ringmq-deliver-at')) ??
       ('ownId' in message
         ? new RingMQError('INVALID_ARGUMENT', 'ownId belongs in the options after the delay')
         : undefined)
     if (problem !== undefined) return Promise.reject(problem)
-    if (ownId !== undefined && namedPartition(message, 'key') !== undefined) {
-      warnOnce('the partition of a delayed message with an ownId has no effect: the ownId chooses the partition')
+    const delay = options === undefined ? { header, value } : { ...options, header, value }
+    if (partitionKeyOf(delay) !== undefined && namedPartition(message, 'key') !== undefined) {
+      const name = partitionChoosers.find(name => options![name] !== undefined)!
+      const option = name === 'ownId' ? 'an ownId' : `the option ${name}`
+      warnOnce(`the partition of a delayed message with ${option} has no effect: the ${name} chooses the partition`)
     }
-    const delay = { header, value, ownId }
     const { loaded } = this.#parts
     if (loaded !== undefined && options?.signal === undefined) return this.#send(loaded, message, delay)
     return unlessAborted(options?.signal, () => this.#parts.use(parts => this.#send(parts, message, delay)))
@@ -360,7 +374,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   #request (
-    action: 'query' | 'cancel' | 'reschedule',
+    action: 'query' | 'cancel' | 'reschedule' | 'release',
     name: MessageName,
     dueMs: number | undefined,
     options: CallOptions | undefined
@@ -375,7 +389,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
         )
       )
     }
-    const problem = (typeof name === 'string' ? undefined : topicProblem(name?.topic) ?? ownIdProblem(name.ownId)) ??
+    const problem = (typeof name === 'string' ? undefined : ownNameProblem(name)) ??
       optionsProblem(options, callOptionNames)
     if (problem !== undefined) return Promise.reject(problem)
     const { loaded } = this.#parts
@@ -388,7 +402,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 }
 
 const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOptions>
-const delayOptionNames = ['ownId', 'signal'] as const satisfies ReadonlyArray<keyof DelayOptions>
+const delayOptionNames = [...conditionNames, 'signal'] as const satisfies ReadonlyArray<keyof DelayOptions>
 const listOptionNames = ['topic', 'from', 'until', 'signal'] as const satisfies ReadonlyArray<keyof ListOptions>
 const statsOptionNames = ['topic', 'signal'] as const satisfies ReadonlyArray<keyof DelayedStatsOptions>
 /**
@@ -403,9 +417,5 @@ function nameProblem (name: unknown): RingMQError | undefined {
   return isGood ? undefined : invalidArgument('name', name, 'a text of 1 to 200 bytes')
 }
 
-const ownIdBytesMax = 255
-
-function ownIdProblem (ownId: unknown): RingMQError | undefined {
-  const isGood = typeof ownId === 'string' && ownId !== '' && Buffer.byteLength(ownId) <= ownIdBytesMax
-  return isGood ? undefined : invalidArgument('ownId', ownId, `a text of 1 to ${ownIdBytesMax} bytes`)
-}
+const ownNameProblem = (name: OwnName): RingMQError | undefined =>
+  topicProblem(name?.topic) ?? keyProblem('ownId', name.ownId) ?? optionalKeyProblem('partitionBy', name.partitionBy)

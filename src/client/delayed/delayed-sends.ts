@@ -18,7 +18,7 @@ export class DelayedSends {
 
   /** @param isPart  see {@link Admission.enter} */
   async send (message: RawSend, isPart: boolean): Promise<SentMessage> {
-    const delay = { header: 'ringmq-delay-ms', value: durationMs(message.delay!)!, ownId: undefined } as const
+    const delay = { header: 'ringmq-delay-ms', value: durationMs(message.delay!)! } as const
     const stored = this.#writer.putUntraced(message, delay, isPart)
     this.#inFlight.add(stored)
     try {

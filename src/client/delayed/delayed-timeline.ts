@@ -14,6 +14,7 @@ const createdHeader = 'ringmq-created-at'
 /** Returns one line for each known fact about the message, other than its state. */
 export async function timelineOf (cluster: Cluster, message: DelayedMessage, nowMs: number): Promise<string[]> {
   const { id, topic: name, state, due, deliveredOffset } = message
+  if (id === null && message.awaitsTransaction === true) return [awaitsTransactionText(name!)]
   if (id === null) return ['an idempotency key finds a message only while it waits; query by message id instead']
   const { topicPrefix, partition, offset } = parseMessageId(id)!
   if (name === null) {
@@ -27,9 +28,11 @@ export async function timelineOf (cluster: Cluster, message: DelayedMessage, now
   if (info === undefined) return [`topic ${name} has partitions 0 to ${topic.partitions.length - 1}, not ${partition}`]
   const lines = [`topic ${name}, partition ${partition}, led by broker ${leadingBroker(info)}`]
   const { start, end } = (await cluster.offsets(topic, [partition])).get(partition)!
-  if (state === 'waiting') {
+  if (state === 'waiting' || state === 'held') {
     const lateMs = nowMs - due!.getTime()
-    if (lateMs > lateMsMin) {
+    lines.push(...conditionsOf(message))
+    if (message.awaitsTransaction === true) lines.push(awaitsTransactionText(name))
+    else if (lateMs > lateMsMin) {
       lines.push(
         `it is ${spanAsText(lateMs)} late: the leader may have been elected just now, its clock may be behind, ` +
           'or its disk may be full; its log says more'
@@ -41,11 +44,28 @@ export async function timelineOf (cluster: Cluster, message: DelayedMessage, now
         `consumers can no longer read it: retention or delete-records removed the offsets below ${start}`
       )
     } else lines.push(...await deliveryOf(cluster, topic, partition, deliveredOffset))
-  } else if (state === 'unknown') {
+  } else if (state === 'expired') {
+    lines.push('a release acts only in its own partition; the metric signals_unmatched_total counts those that missed')
+  } else if (state === 'replaced') lines.push('query by its idempotency key to find the message that is pending now')
+  else if (state === 'unknown') {
     if (offset >= end) lines.push(`no message has had this id yet: the partition ends at offset ${end}`)
     else lines.push(...await otherMessageAt(cluster, topic, partition, offset, start))
   }
   return lines
+}
+
+const awaitsTransactionText = (topic: string): string =>
+  'a cancel, release or replacement names it, and cannot take effect until an open transaction of ' +
+  `${topic} ends; see: ringmq transactions list`
+
+function conditionsOf ({ afterReleaseMs, priority, cancels, releases }: DelayedMessage): string[] {
+  const delay = afterReleaseMs === 0 ? 'as soon as' : `${spanAsText(afterReleaseMs ?? 0)} after`
+  return [
+    afterReleaseMs !== undefined && `it is delivered ${delay} it is released`,
+    priority !== undefined && `its priority is ${priority}; among due messages the smallest goes first`,
+    cancels !== undefined && `its delivery cancels the message with the idempotency key ${cancels}`,
+    releases !== undefined && `its delivery releases the message with the idempotency key ${releases}`
+  ].filter(line => line !== false)
 }
 
 async function deliveryOf (cluster: Cluster, topic: TopicInfo, partition: number, offset: number): Promise<string[]> {

@@ -16,6 +16,7 @@ import { brokerTimeoutMs, inTimeFor, type Outage } from '../deadlines.ts'
 import { tooLargeFor } from '../errors/message-too-large.ts'
 import { HeaderBlock } from '../producer/header-block.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
+import { addConditions, type DelayConditions, partitionKeyOf } from './delay-conditions.ts'
 import { messageIdPrefix } from './message-id.ts'
 import { namedPartition, namedTimestamp, noSuchPartition } from '../producer/message-to-send.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
@@ -25,23 +26,27 @@ import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { traceSend, tracesSends } from '../tracing/tracing.ts'
 import { isForgotten, isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 
-export interface Delay {
+export interface Delay extends DelayConditions {
   /** The header that sets the delivery time, or that names the transaction of a half message. */
   readonly header: 'ringmq-deliver-at' | 'ringmq-delay-ms' | 'ringmq-delay-level' | 'ringmq-transaction'
   readonly value: number | string
-  readonly ownId: string | undefined
 }
 
 interface Batch {
   readonly builder: BatchBuilder
   ownIds: number
 }
-interface Stored {
+interface Sent {
   readonly idPrefix: string
   readonly baseOffset: number
   /** Set if the broker rejected the whole batch because of the message at index `badRecord`. */
   readonly rejection: BrokerError | undefined
   readonly badRecord: number
+}
+
+interface Stored extends Pick<Sent, 'idPrefix' | 'baseOffset'> {
+  /** If the broker rejected some messages: each message's error, or its index among the stored ones. */
+  readonly results?: ReadonlyArray<BrokerError | number>
 }
 
 /** Larger batches are not faster. */
@@ -99,23 +104,21 @@ export class DelayedWriter {
     const bytes = (message.key?.length ?? 0) + (message.value?.length ?? 0)
     this.#admission.enter(bytes, isPart)
     try {
-      // An idempotency key overrides the requested partition, because duplicate checks and lookups use only the
-      // partition that the key hashes to.
-      const named = delay.ownId === undefined ? namedPartition(message, this.#partitioner) : undefined
+      // An idempotency key overrides the requested partition, because duplicate checks, lookups and signals use only
+      // the partition that the key hashes to.
+      const named = partitionKeyOf(delay) === undefined ? namedPartition(message, this.#partitioner) : undefined
       let topic = this.#router.get(message.topic)
       // If the cached metadata lacks the partition, it may have been added since.
       if (topic === undefined || (named ?? 0) >= topic.partitions.length) {
         topic = await this.#router.findFor('Write', message.topic, true)
       }
       if ((named ?? 0) >= topic.partitions.length) throw noSuchPartition(message, topic.partitions.length)
-      for (let round = 1;; round++) {
-        const { batch, response } = this.#add(topic, named, message, delay)
-        const index = batch.builder.count - 1
-        const { idPrefix, baseOffset, rejection, badRecord } = await response
-        if (rejection === undefined) return { id: idPrefix + (baseOffset + index) }
-        // A message that was rejected because of another one is resent with the next batch.
-        if (badRecord === index || round === roundsMax) throw rejection
-      }
+      const { batch, response } = this.#add(topic, named, message, delay)
+      const index = batch.builder.count - 1
+      const { idPrefix, baseOffset, results } = await response
+      const result = results?.[index] ?? index
+      if (typeof result !== 'number') throw result
+      return { id: idPrefix + (baseOffset + result) }
     } finally {
       this.#admission.leave(bytes)
     }
@@ -127,11 +130,12 @@ export class DelayedWriter {
     const [key, value] = [bytesOf(message.key), bytesOf(message.value)]
     const headers = this.#headers.fill(message)
     headers.add(header, String(when))
-    if (ownId !== undefined) headers.add('ringmq-delay-id', ownId)
+    addConditions(headers, delay)
     const bytes = (key?.length ?? 0) + (value?.length ?? 0) + headers.length
     if (bytes > topic.bytesMax) throw tooLargeFor(topic, bytes)
 
-    const partition = named ?? this.#choice.choose(topic, ownId === undefined ? key : Buffer.from(ownId))
+    const partitionKey = partitionKeyOf(delay)
+    const partition = named ?? this.#choice.choose(topic, partitionKey === undefined ? key : Buffer.from(partitionKey))
     const accumulator = this.#accumulators.get(topic.name, partition) ??
       this.#accumulators.add(topic.name, partition, this.#open(topic.name, partition))
     const nowMs = namedTimestamp(message, this.#partitioner) ?? systemClock.wallMs()
@@ -154,8 +158,7 @@ export class DelayedWriter {
     })
     let sequence = new ProducerSequence()
     let topicId = ''
-    const store = async (batch: Batch, outage: Outage | undefined, mayBegin = true): Promise<Stored> => {
-      const { builder } = batch
+    const store = async (builder: BatchBuilder, outage: Outage | undefined, mayBegin = true): Promise<Sent> => {
       const identityRequest = this.#producer ??= this.#router.cluster.producerIdentity(topic)
       let attempts = 0
       let hasIdentity = false
@@ -183,9 +186,13 @@ export class DelayedWriter {
         if (this.#producer === identityRequest) this.#producer = undefined
         if (!isRejected(error) || attempts !== 1 || !mayBegin) throw error
       }
-      return await store(batch, outage, false)
+      return await store(builder, outage, false)
     }
-    return new SerialAccumulator(begin, store, this.#router.cluster.timeoutMs)
+    const storeAll = async ({ builder }: Batch, outage: Outage | undefined): Promise<Stored> => {
+      const sent = await store(builder, outage)
+      return sent.rejection === undefined ? sent : await resend(builder, sent, async rest => await store(rest, undefined))
+    }
+    return new SerialAccumulator(begin, storeAll, this.#router.cluster.timeoutMs)
   }
 
   async #store (
@@ -194,7 +201,7 @@ export class DelayedWriter {
     topicId: string,
     partition: number,
     records: Uint8Array
-  ): Promise<Stored> {
+  ): Promise<Sent> {
     const request = {
       timeoutMs: brokerTimeoutMs(this.#router.cluster.responseTimeoutMs),
       topics: [{ topicId: topicId.replaceAll('-', ''), partitions: [{ index: partition, records }] }]
@@ -208,6 +215,27 @@ export class DelayedWriter {
     if (rejection !== undefined && badRecord < 0) throw rejection
     return { idPrefix: messageIdPrefix(topicId, partition), baseOffset, rejection, badRecord }
   }
+}
+
+/**
+ * Resends a rejected batch without its bad messages. This precedes the partition's next batch, or an older replacement
+ * could overtake a newer one.
+ */
+async function resend (
+  rejected: BatchBuilder,
+  first: Sent,
+  store: (builder: BatchBuilder) => Promise<Sent>
+): Promise<Stored> {
+  const results: Array<BrokerError | number> = []
+  const left = Array.from({ length: rejected.count }, (_, index) => index)
+  let [builder, sent] = [rejected, first]
+  for (let round = 1; sent.rejection !== undefined && round < roundsMax && left.length > 1; round++) {
+    results[left.splice(sent.badRecord, 1)[0]!] = sent.rejection
+    builder = builder.without(sent.badRecord)
+    sent = await store(builder)
+  }
+  for (const [position, index] of left.entries()) results[index] = sent.rejection ?? position
+  return { ...sent, results }
 }
 
 function bytesOf (value: string | Uint8Array | null | undefined): Uint8Array | null {

@@ -94,6 +94,15 @@ export class BatchBuilder {
 
   /** Splits the records into two new batches, of which the first gets `count` records. */
   split (count: number): [BatchBuilder, BatchBuilder] {
+    return this.#divide(index => index < count)
+  }
+
+  /** Returns a new batch with all records but one. */
+  without (index: number): BatchBuilder {
+    return this.#divide(other => other !== index)[0]
+  }
+
+  #divide (isFirst: (index: number) => boolean): [BatchBuilder, BatchBuilder] {
     const base = this.#baseTimestamp!
     const parts: [BatchBuilder, BatchBuilder] = [
       new BatchBuilder(this.#target, base),
@@ -106,7 +115,7 @@ export class BatchBuilder {
     )) {
       block.clear()
       for (const { key, value } of headers) block.add(key, value)
-      parts[offsetDelta < count ? 0 : 1].append(key, value, base + timestampDelta, block)
+      parts[isFirst(offsetDelta) ? 0 : 1].append(key, value, base + timestampDelta, block)
     }
     return parts
   }

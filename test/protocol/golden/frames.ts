@@ -37,6 +37,7 @@ function frame (text: string): Buffer {
   return Buffer.concat([length, bytes])
 }
 
+const noConditions = { priority: -1, afterReleaseMs: -1, cancels: '', releases: '', awaitsTransaction: false }
 const topicId = '00112233445566778899aabbccddeeff'
 const zero = '0'.repeat(32)
 const records = Uint8Array.of(0xde, 0xad, 0xbe, 0xef)
@@ -1825,7 +1826,8 @@ export const responses: readonly GoldenResponse[] = [
             dueMs: 9,
             attempts: 2,
             bytes: 12,
-            deliveredOffset: -1
+            deliveredOffset: -1,
+            ...noConditions
           }]
         }]
       }]
@@ -1888,7 +1890,8 @@ export const responses: readonly GoldenResponse[] = [
             dueMs: 9,
             attempts: 2,
             bytes: 12,
-            deliveredOffset: -1
+            deliveredOffset: -1,
+            ...noConditions
           }],
           records
         }]

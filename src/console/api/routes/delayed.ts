@@ -45,8 +45,8 @@ export const delayedRoutes = [
     return { items: items.map(show), cursor: next, incomplete: [], totals: totalsOf(topic.name, totals) }
   }),
 
-  route(schemas.getDelayed, async (door, { params }) => {
-    const message = await door.client.delayedProducer().query(await nameIn(door, params))
+  route(schemas.getDelayed, async (door, { params, query }) => {
+    const message = await door.client.delayedProducer().query(await nameIn(door, params, query))
     const history = await timelineOf(door.cluster, message, systemClock.wallMs())
     if (message.state === 'unknown') {
       throw notFound(`there is no delayed message ${shown(params.id)}: ${history.at(-1)}`)
@@ -54,13 +54,17 @@ export const delayedRoutes = [
     return { ...show(message), history }
   }),
 
-  route(schemas.cancelDelayed, async (door, { params }) => {
-    return changed(await door.client.delayedProducer().cancel(await nameIn(door, params)), 'cancelled')
+  route(schemas.cancelDelayed, async (door, { params, query }) => {
+    return changed(await door.client.delayedProducer().cancel(await nameIn(door, params, query)), 'cancelled')
   }),
 
-  route(schemas.rescheduleDelayed, async (door, { params, body }) => {
+  route(schemas.releaseDelayed, async (door, { params, query }) => {
+    return changed(await door.client.delayedProducer().release(await nameIn(door, params, query)), 'waiting')
+  }),
+
+  route(schemas.rescheduleDelayed, async (door, { params, query, body }) => {
     const atMs = 'at' in body ? body.at : systemClock.wallMs() + body.delay
-    return changed(await door.client.delayedProducer().reschedule(await nameIn(door, params), atMs), 'waiting')
+    return changed(await door.client.delayedProducer().reschedule(await nameIn(door, params, query), atMs), 'waiting')
   })
 ]
 
@@ -88,10 +92,11 @@ async function userTopic (door: Door, name: string): Promise<TopicInfo> {
 /** An id alone would reach a message of any topic, so the path's topic is checked. */
 async function nameIn (
   door: Door,
-  { topic, id }: { readonly topic: string, readonly id: string }
+  { topic, id }: { readonly topic: string, readonly id: string },
+  { partitionBy }: { readonly partitionBy?: string | undefined } = {}
 ): Promise<MessageName> {
   const found = await userTopic(door, topic)
-  if (id.startsWith('own:')) return { topic, ownId: id.slice('own:'.length) }
+  if (id.startsWith('own:')) return { topic, ownId: id.slice('own:'.length), partitionBy }
   const place = parseMessageId(id)
   if (place === undefined) {
     throw invalid('path.id: expected an id such as 4f1c22ab-0-17, or own: and an idempotency key')

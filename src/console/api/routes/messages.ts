@@ -1,6 +1,7 @@
 /** The routes that produce, search, follow and export messages. */
 import type { Bytes, RawMessage } from '../../../client/arguments.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
+import { conditionNames, conditionsProblem, partitionChoosers } from '../../../client/delayed/delay-conditions.ts'
 import type { SentMessage } from '../../../client/producer/message-to-send.ts'
 import { systemClock } from '../../../base/clock.ts'
 import type { Door } from '../../door.ts'
@@ -64,12 +65,22 @@ type Sending = Omit<schemas.NewMessage, 'key' | 'value' | 'headers'>
 
 /** Checks a message, and returns the function that sends it. A batch sends nothing unless all its messages pass. */
 function prepare ({ client }: Door, content: RawMessage, sending: Sending): () => Promise<schemas.Sent> {
-  const { partition, timestamp, delay, at, ownId, messageGroup } = sending
+  const { partition, timestamp, delay: givenDelay, at, messageGroup, ...conditions } = sending
+  const { ownId, hold, cancel, release } = conditions
+  const needsNoTime = (hold ?? cancel ?? release) !== undefined && at === undefined
+  const delay = givenDelay ?? (needsNoTime ? 0 : undefined)
   const isDelayed = delay !== undefined || at !== undefined
-  const choices = Object.entries({ partition, ownId, messageGroup }).filter(([, value]) => value !== undefined)
+  const chooser = partitionChoosers.find(name => conditions[name] !== undefined)
+  const choices = Object.entries({ partition, [chooser ?? 'ownId']: chooser, messageGroup })
+    .filter(([, value]) => value !== undefined)
   if (choices.length > 1) throw invalid(`${choices[0]![0]} and ${choices[1]![0]} both choose the partition; use one`)
   if (delay !== undefined && at !== undefined) throw invalid('delay and at exclude each other')
   if (ownId !== undefined && !isDelayed) throw invalid('ownId needs delay or at; others need a deduplicating topic')
+  const option = conditionNames.find(name => conditions[name] !== undefined && conditions[name] !== false)
+  if (option !== undefined && !isDelayed) throw invalid(`${option} needs delay or at`)
+  if (option !== undefined && messageGroup !== undefined) throw invalid(`${option} and messageGroup exclude each other`)
+  const problem = conditionsProblem(conditions, at !== undefined)
+  if (problem !== undefined) throw invalid(problem.message)
   const message = { ...content, partition, timestamp }
   return async () => {
     if (messageGroup !== undefined) {
@@ -80,8 +91,8 @@ function prepare ({ client }: Door, content: RawMessage, sending: Sending): () =
     if (!isDelayed) return sentOf(await client.producer().send(message))
     const delayed = client.delayedProducer()
     const { id } = at === undefined
-      ? await delayed.produceDelayedAfter(message, delay!, { ownId })
-      : await delayed.produceDelayedAt(message, at, { ownId })
+      ? await delayed.produceDelayedAfter(message, delay!, conditions)
+      : await delayed.produceDelayedAt(message, at, conditions)
     return { partition: Number(id.split('-')[1]), offset: null, id }
   }
 }

@@ -1,6 +1,6 @@
 /** The endpoints for messages that consumers cannot read yet: delayed ones, half messages and transactions. */
 import * as v from 'valibot'
-import { doc, flag, incomplete, known, messageDelay, moment, page, paging, text, topicName } from './common.ts'
+import { boundedBytes, doc, flag, incomplete, known, messageDelay, moment, page, paging, text, topicName } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 import { ofTopic } from './topics.ts'
 
@@ -9,16 +9,29 @@ const messageId = v.pipe(
   v.regex(/^[0-9a-f]{8}-[0-9]{1,9}-[0-9]{1,15}$/, 'expected the id of a message, such as 4f1c22ab-0-17')
 )
 const ofDelayed = { ...ofTopic, id: doc(text(1), 'The id of the message, or `own:` and its idempotency key.') }
+const byOwnId = {
+  partitionBy: v.optional(doc(boundedBytes(255), 'The text that chose the partition, if it was not the idempotency key.'))
+}
 
 const pending = {
   id: v.nullable(v.string()),
   ownId: v.nullable(v.string()),
   topic: v.nullable(v.string()),
   partition: known,
-  state: doc(v.string(), '`waiting`, `delivered`, `cancelled`, `ended`, `prepared`, `inDoubt` or `rolledBack`.'),
-  dueMs: known,
+  state: doc(
+    v.string(),
+    '`waiting`, `held`, `delivered`, `cancelled`, `replaced`, `expired`, `ended`, `prepared`, `inDoubt` or `rolledBack`.'
+  ),
+  dueMs: doc(known, 'For a held message, when it expires.'),
   bytes: v.number(),
-  deliveredOffset: known
+  deliveredOffset: known,
+  priority: v.optional(v.number()),
+  afterReleaseMs: v.optional(doc(v.number(), 'The delay of a held message, which counts from its release.')),
+  cancels: v.optional(doc(v.string(), 'The idempotency key of the message that its delivery cancels.')),
+  releases: v.optional(doc(v.string(), 'The idempotency key of the message that its delivery releases.')),
+  awaitsTransaction: v.optional(
+    doc(v.boolean(), 'A cancel, release or replacement names it, and waits for an open transaction.')
+  )
 }
 export const delayedMessage = v.object(pending)
 export type DelayedMessage = Shape<typeof delayedMessage>
@@ -47,7 +60,7 @@ export const countDelayed = endpoint({
 export const listDelayed = endpoint({
   method: 'GET',
   path: '/topics/:topic/delayed',
-  summary: 'List waiting messages by their due time',
+  summary: 'List waiting and held messages by their due time',
   right: 'Read on the topic',
   params: ofTopic,
   query: { since: v.optional(moment), until: v.optional(moment), ...paging(100) },
@@ -60,6 +73,7 @@ export const getDelayed = endpoint({
   summary: 'Show the state and history of a delayed message',
   right: 'Read on the topic',
   params: ofDelayed,
+  query: byOwnId,
   response: v.object({ ...pending, history: v.array(v.string()) })
 })
 
@@ -69,6 +83,17 @@ export const cancelDelayed = endpoint({
   summary: 'Cancel a delayed message',
   right: 'Write on the topic',
   params: ofDelayed,
+  query: byOwnId,
+  response: delayedMessage
+})
+
+export const releaseDelayed = endpoint({
+  method: 'POST',
+  path: '/topics/:topic/delayed/:id/release',
+  summary: 'Release a held message',
+  right: 'Write on the topic',
+  params: ofDelayed,
+  query: byOwnId,
   response: delayedMessage
 })
 
@@ -78,6 +103,7 @@ export const rescheduleDelayed = endpoint({
   summary: 'Give a delayed message another due time',
   right: 'Write on the topic',
   params: ofDelayed,
+  query: byOwnId,
   body: v.union(
     [v.strictObject({ at: moment }), v.strictObject({ delay: messageDelay })],
     'expected {"at": "2026-12-31T18:00:00Z"} or {"delay": "30m"}'
