@@ -79,6 +79,9 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
   [/^delay send /, async () => {
     await run('delay cancel --topic orders --own-id order-17')
   }],
+  [/^delay release /, async () => {
+    await run('delay send --topic orders --message hello --own-id ship-17 --hold 1h --replace')
+  }],
   [/^delay (query|cancel|reschedule|why) /, async () => {
     await run('delay send --topic orders --message hello --after 1h --own-id order-17')
   }],

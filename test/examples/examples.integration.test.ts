@@ -16,6 +16,8 @@ const expected: Readonly<Record<string, RegExp>> = {
   'batch.mjs': /^1000 stored, the last one at offset 999\n$/,
   'consumer-group.mjs': /^anna: lamp, book, chair\nben: lamp, book, chair\nthe last mail was for ben\n$/,
   'delayed.mjs': /^(\S+-0-0) waiting \S+Z\n(\S+-0-1) waiting \S+Z\nmoved to \S+Z\n\2 cancelled\n$/,
+  'delayed-debounce.mjs': /^anna has 3 new comments\n$/,
+  'delayed-order-expiry.mjs': /^order-1: paid\norder-2: expired\n$/,
   'delayed-headers.mjs': /^now\nin one second\nin two seconds\n$/,
   'delayed-test.mjs': /^delivered after 40 days\n$/,
   'exactly-once.mjs': /^the printer is on fire: again\ninvoice for a lamp\ninvoice for a book\ninvoice for a chair\n$/,

@@ -42,15 +42,8 @@ export const unpackedBytesMax = 32 * 1024 * 1024
  */
 const writtenBytesMax = 24 * 1024 * 1024
 
-/** Cancels and releases may exceed the limit of pending messages by this many rows, so that a full partition takes them. */
-export const extraSignalsMax = 65_536
-
-export interface IntakeOptions {
-  readonly replica: PendingReplica
-  readonly state: PendingState
-  /** The cluster's feature level; 0 until this thread knows it. By default, all features are allowed. */
-  readonly featureLevel?: () => number
-}
+/** Cancels and releases may exceed the limit of pending messages by this many rows, as they make room. */
+const extraSignalsMax = 65_536
 
 export interface IntakeLimits {
   /** The longest allowed delay. */
@@ -91,18 +84,16 @@ const rejection = (errorCode: ErrorCode, problem: AppendProblem = AppendProblem.
 export class Intake {
   readonly #replica: PendingReplica
   readonly #state: PendingState
-  readonly #featureLevel: IntakeOptions['featureLevel']
   readonly #signals: Signals
   readonly #entries = new EntryWriter()
   readonly #batch = new DelayedBatch(this.#entries)
   #inFlight: InFlight[] = []
   #rows = 0
   readonly #idempotencyKeys = new Set<string>()
-  /** Whether all brokers can read compressed bodies. */
-  mayCompress = false
+  /** The cluster's feature level; 0 until this thread knows it. */
+  featureLevel = 0
 
-  constructor ({ replica, state, featureLevel }: IntakeOptions, signals: Signals) {
-    this.#featureLevel = featureLevel
+  constructor (replica: PendingReplica, state: PendingState, signals: Signals) {
     this.#signals = signals
     this.#replica = replica
     this.#state = state
@@ -159,9 +150,11 @@ export class Intake {
       : batch.split(records, payload, nowMs, limits)
     if (problem !== AppendProblem.none) return rejection(appendErrorCode(problem), problem, batch.badRecord)
     if (this.#entries.count === 0) return undefined
-    const level = batch.hasConditions ? this.#featureLevel?.() ?? schedulesLevel : schedulesLevel
-    if (level === 0) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
-    if (level < schedulesLevel) return rejection(ErrorCode.UNSUPPORTED_VERSION, AppendProblem.conditionsLevel)
+    if (batch.hasConditions && this.featureLevel < schedulesLevel) {
+      return this.featureLevel === 0
+        ? rejection(ErrorCode.LEADER_NOT_AVAILABLE)
+        : rejection(ErrorCode.UNSUPPORTED_VERSION, AppendProblem.conditionsLevel)
+    }
     if (Math.max(this.#entries.size, batch.rest?.length ?? 0) > writtenBytesMax) {
       return rejection(ErrorCode.MESSAGE_TOO_LARGE, AppendProblem.tooLarge)
     }
@@ -171,11 +164,15 @@ export class Intake {
     if (this.#entries.count > free + extraSignalsMax) {
       return rejection(ErrorCode.POLICY_VIOLATION, AppendProblem.tooManySignals)
     }
-    if (batch.idempotencyKeys.length + batch.signals.length === 0) return this.#append(records, nowMs, out)
-    // The keys may be used by entries of an earlier leader that are not applied yet. The client retries.
-    if (!isReady) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
-    return (prepares ? undefined : this.#checkSignals(records, store)) ?? this.#checkKeys(records, prepares, store) ??
-      this.#append(records, nowMs, out)
+    if (batch.idempotencyKeys.length + batch.signals.length > 0) {
+      // The keys may be used by entries of an earlier leader that are not applied yet. The client retries.
+      if (!isReady) return rejection(ErrorCode.LEADER_NOT_AVAILABLE)
+      const rejected = (prepares ? undefined : this.#checkSignals(records, store)) ??
+        this.#checkKeys(records, prepares, store)
+      if (rejected !== undefined) return rejected
+    }
+    const mayCompress = this.featureLevel >= schedulesLevel && !prepares
+    return this.#append(records, mayCompress ? limits.waitingCodec ?? codec as Codec : Codec.none, nowMs, out)
   }
 
   /**

@@ -10,7 +10,7 @@ import type { Message } from '../../base/effect.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { PendingStatus } from '../../base/domain/pending-status.ts'
-import { featureRange, schedulesLevel } from '../../base/versions.ts'
+import { featureRange } from '../../base/versions.ts'
 import { nextDue } from '../../pending/listing.ts'
 import { RowState } from '../../pending/rows.ts'
 import { dueAfter } from '../../pending/schedule.ts'
@@ -32,7 +32,7 @@ import {
   type PendingDeliver
 } from './deliveries.ts'
 import { HalfMessages, type HalfBodiesRead, type HalfLimits } from './half-messages.ts'
-import { Intake, type IntakeLimits, type IntakeOptions, type Taken } from './intake.ts'
+import { Intake, type IntakeLimits, type Taken } from './intake.ts'
 import { OverdueWatch } from './overdue.ts'
 import { noStore, Pending, type PendingOptions } from './pending.ts'
 import { Queries } from './queries.ts'
@@ -71,7 +71,7 @@ export interface PendingSize {
 }
 export const nothingPending: PendingSize = { messages: 0, inDoubt: 0, held: 0, signals: 0, bytes: 0, keptBytes: 0 }
 
-export type PendingMessagesOptions = PendingOptions & IntakeOptions & Omit<DeliveriesOptions, 'limits'> & {
+export type PendingMessagesOptions = PendingOptions & Omit<DeliveriesOptions, 'limits'> & {
   /** The thread's timing wheel. */
   readonly wheel: ActorId
   /** Returns the cluster's feature level as this broker knows it. The default is the highest level. */
@@ -103,7 +103,7 @@ export class PendingMessages extends Pending {
       store: () => this.store!,
       unblocked: row => this.#alarms.set(row)
     })
-    this.#intake = new Intake(options, this.#signals)
+    this.#intake = new Intake(options.replica, options.state, this.#signals)
     this.#deliveries = new Deliveries(options, this.busy, this.space, this.#signals)
     this.#halves = new HalfMessages(options, this.busy)
     this.#alarms = new Alarms(options.wheel, () => this.store!.rows)
@@ -149,7 +149,7 @@ export class PendingMessages extends Pending {
     const { logEndOffset } = this.replica.log
     const isReady = this.isReady || (this.replay === undefined && this.replica.established)
     this.#intake.setClockJump(clockJump?.(now))
-    this.#intake.mayCompress = (featureLevel?.() ?? featureRange.max) >= schedulesLevel
+    this.#intake.featureLevel = featureLevel?.() ?? featureRange.max
     const taken = this.#intake.take(records, prepares, limits(), this.store, isReady, this.dateMs(now), out)
     if (taken?.errorCode === ErrorCode.NONE) state.pendingFrom ??= logEndOffset
     return taken

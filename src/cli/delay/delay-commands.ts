@@ -101,7 +101,10 @@ function conditionsOf (flags: DelayFlags): DelayConditions {
   }
   const problem = conditionsProblem(conditions, flags.at !== undefined)
   if (problem === undefined) return conditions
-  throw new CliError(problem.message.replace('ownId', '--own-id').replace('partitionBy', '--partition-by'), exitCode.usage)
+  throw new CliError(
+    problem.message.replace('ownId', '--own-id').replace('partitionBy', '--partition-by'),
+    exitCode.usage
+  )
 }
 
 /** The broker enforces the topic's limit. Only a delay that is too large to be sent is rejected here. */
@@ -143,7 +146,11 @@ export async function rescheduleDelayed (session: Session, flags: DelayFlags, id
     ? Math.round(systemClock.wallMs() + parseDelay(after!))
     : parseMoment('--at', at)
   const { producer } = await open(session)
-  showChanged(await Promise.all(names.map(async name => await producer.reschedule(name, atMs))), 'rescheduled', flags.json)
+  showChanged(
+    await Promise.all(names.map(async name => await producer.reschedule(name, atMs))),
+    'rescheduled',
+    flags.json
+  )
 }
 
 export async function listDelayed (session: Session, flags: DelayFlags): Promise<void> {

@@ -70,7 +70,9 @@ export function conditionsProblem (conditions: DelayConditions, isAtMoment: bool
     return invalidArgument('priority', priority, `a whole number from 0 to ${messagePriorityMax}`)
   }
   if (ownId === undefined && replace === true) return conflict('replace needs an ownId, which names what to replace')
-  if (ownId === undefined && hold !== undefined) return conflict('hold needs an ownId, by which the message is released')
+  if (ownId === undefined && hold !== undefined) {
+    return conflict('hold needs an ownId, by which the message is released')
+  }
   if (hold !== undefined && isAtMoment) return conflict('a held message needs a delay, which counts from its release')
   if (cancel !== undefined && release !== undefined) return conflict('a message can cancel or release, but not both')
   // Otherwise the chain would work only where both keys happen to select the same partition.

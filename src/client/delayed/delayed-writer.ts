@@ -190,7 +190,9 @@ export class DelayedWriter {
     }
     const storeAll = async ({ builder }: Batch, outage: Outage | undefined): Promise<Stored> => {
       const sent = await store(builder, outage)
-      return sent.rejection === undefined ? sent : await resend(builder, sent, async rest => await store(rest, undefined))
+      return sent.rejection === undefined
+        ? sent
+        : await resend(builder, sent, async rest => await store(rest, undefined))
     }
     return new SerialAccumulator(begin, storeAll, this.#router.cluster.timeoutMs)
   }

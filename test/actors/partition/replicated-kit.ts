@@ -110,7 +110,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           dedup: options.dedup,
           waitingCodec: partitionConfig(brokerConfig(), more).waitingCodec,
           delayMsMax: Infinity,
-          pendingRowsMax: 100_000,
+          pendingRowsMax: Number(more['ringmq.pending.max'] ?? 100_000),
           retentionBytes: Number(more['retention.bytes'] ?? config.retentionBytes)
         })
         const wallMs = (): number => this.scheduler.clock.wallMs() + this.aheadMs

@@ -1,5 +1,6 @@
 /** Tests the delay commands against a broker with a manual clock. */
 import t from 'tap'
+import { exitCode } from '../../../src/cli/failure.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { type Output, runHere } from '../in-process.ts'
 
@@ -167,4 +168,21 @@ t.test('text of users stays text', async t => {
   const id = await send('--level', '2h', '--own-id', 'a\nb\x1b[31m')
   t.match(await run('query', id), { stdout: /\(a\\u\{a\}b\\u\{1b\}\[31m\)/ })
   t.match(await run('list', '--topic', 'orders'), { stdout: /│ a\\u\{a\}b\\u\{1b\}\[31m │/ })
+})
+
+t.test('held messages are listed, explained, released and replaced, or expire', async t => {
+  const named = ['--topic', 'orders', '--own-id', 'ship']
+  const old = await send('--own-id', 'ship', '--hold', '1h')
+  const held = await send('--own-id', 'ship', '--hold', '1h', '--after', '5m', '--replace', '--priority', '7')
+  const forgotten = await send('--own-id', 'forgotten', '--hold', '1h')
+  t.match(await run('why', old), { stdout: /was replaced by a later message.*\n.*\n.*query by its idempotency key/ })
+  t.match(await run('why', ...named), { stdout: /is held until.*\n.*\n.*5m after it is released\n.*priority is 7/ })
+  t.match(await run('list', '--topic', 'orders'), { stdout: /ship .*held, expires when due; priority 7/ })
+  t.match(await run('release', ...named), { code: 0, stdout: `${held} (ship) is due at` })
+  await broker.clock.advance('1h')
+  t.match(await run('query', held), { stdout: /was delivered/ })
+  t.match(await run('release', forgotten), { code: exitCode.rejected, stderr: /cannot be released: .* expired/ })
+  const sending = ['send', '--topic', 'orders', '--message', 'x']
+  t.match(await run(...sending, '--hold', '1h'), { code: exitCode.usage, stderr: /hold needs an --own-id/ })
+  t.match(await run(...sending, '--after', '1s', '--priority', '1.5'), { code: exitCode.usage, stderr: /--priority/ })
 })

@@ -76,7 +76,8 @@ for (const version of [2, 1]) {
 t.test('without retries a failure is final, also of a message that brings headers of its own', async t => {
   const broker = await openBroker(t)
   const client = connect(t, broker)
-  const headers = { 'ringmq-delay-ms': 'long', 'ringmq-dlq-attempts': '7', 'ringmq-dlq-topic': 'others', more: null }
+  const delayHeaders = { 'ringmq-delay-ms': 'long', 'ringmq-delay-cancel': 'order-17' }
+  const headers = { ...delayHeaders, 'ringmq-dlq-attempts': '7', 'ringmq-dlq-topic': 'others', more: null }
   await client.producer({ transactionalId: 'shop' }).transaction(tx => {
     for (const value of ['a', 'b']) tx.send({ topic: 'orders', value, headers })
   })
@@ -88,6 +89,7 @@ t.test('without retries a failure is final, also of a message that brings header
     client.deadLetters({ group: 'billing', topic: 'orders', retry: { topicSuffix: '.failed' } }).list()
   )
   t.match(letters, [{ topic: 'orders', offset: 0, attempts: 1, headers: { more: null } }])
+  t.same(Object.keys(letters[0]!.headers), ['more'], 'a redrive must not repeat a signal')
   t.same(await valuesIn(broker.address, 'orders.billing.failed'), ['a'])
 })
 

@@ -239,6 +239,27 @@ t.test('delayed messages are listed in pages, rescheduled and cancelled', async 
   t.equal((await api(`DELETE /topics/curl/delayed/${ids[1]}`)).status, 404)
 })
 
+t.test('a held message is replaced and released, and releases the next of its chain', async t => {
+  await ok('POST /topics', { name: 'chain', partitions: 3 })
+  const messages = [
+    { value: 'old', ownId: 'a', hold: '1h', release: 'b', partitionBy: 'order' },
+    { value: 'last', ownId: 'b', hold: '1h', delay: '1d', priority: 5, partitionBy: 'order' }
+  ]
+  const [old, last] = (await ok('POST /topics/chain/messages/batch', { messages })).results.map(({ id }: any) => id)
+  await ok('POST /topics/chain/messages?ownId=a&replace=true&hold=1h&release=b&partitionBy=order', 'new')
+  t.match(await ok(`GET /topics/chain/delayed/${old}`), { state: 'replaced' })
+  t.match((await ok('GET /topics/chain/delayed')).items, [
+    { state: 'held', ownId: 'b', priority: 5, afterReleaseMs: 86_400_000 },
+    { state: 'held', ownId: 'a', releases: 'b' }
+  ])
+  t.equal((await api(`POST /topics/chain/delayed/${old}/release`)).status, 409)
+  t.match(await ok('POST /topics/chain/delayed/own:a/release?partitionBy=order'), { state: 'waiting' })
+  await until(async () => (await ok(`GET /topics/chain/delayed/${last}`)).state === 'waiting')
+  for (const query of ['priority=1', 'hold=1h', 'cancel=a&partition=0', 'ownId=a&release=b']) {
+    t.equal((await api(`POST /topics/chain/messages?${query}`, 'x')).status, 400, query)
+  }
+})
+
 t.test('an operator decides a half message', async t => {
   const listener = {
     executeLocalTransaction: () => 'unknown' as const,

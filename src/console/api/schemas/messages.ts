@@ -36,11 +36,15 @@ const sending = {
   at: v.optional(moment),
   ownId: v.optional(doc(boundedBytes(255), 'An idempotency key, for a message with `delay` or `at`.')),
   replace: v.optional(doc(v.boolean(), 'Cancels the pending message with the same `ownId`, instead of failing.')),
-  hold: v.optional(doc(messageDelay, 'Holds the message until its release, at most this long. `delay` counts from then.')),
+  hold: v.optional(
+    doc(messageDelay, 'Holds the message until its release, at most this long. `delay` counts from then.')
+  ),
   cancel: v.optional(doc(boundedBytes(255), 'The `ownId` of a message to cancel when this one is delivered.')),
   release: v.optional(doc(boundedBytes(255), 'The `ownId` of a held message to release when this one is delivered.')),
   priority: v.optional(doc(int32(), 'Among due messages, the smallest goes first. The default is 1024.')),
-  partitionBy: v.optional(doc(boundedBytes(255), 'Chooses the partition in place of `ownId`; the same for a whole chain.')),
+  partitionBy: v.optional(
+    doc(boundedBytes(255), 'Chooses the partition in place of `ownId`; the same for a whole chain.')
+  ),
   messageGroup: v.optional(doc(text(1), 'Messages of one group stay in order.'))
 }
 

@@ -1,6 +1,18 @@
 /** The endpoints for messages that consumers cannot read yet: delayed ones, half messages and transactions. */
 import * as v from 'valibot'
-import { boundedBytes, doc, flag, incomplete, known, messageDelay, moment, page, paging, text, topicName } from './common.ts'
+import {
+  boundedBytes,
+  doc,
+  flag,
+  incomplete,
+  known,
+  messageDelay,
+  moment,
+  page,
+  paging,
+  text,
+  topicName
+} from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
 import { ofTopic } from './topics.ts'
 
@@ -10,7 +22,9 @@ const messageId = v.pipe(
 )
 const ofDelayed = { ...ofTopic, id: doc(text(1), 'The id of the message, or `own:` and its idempotency key.') }
 const byOwnId = {
-  partitionBy: v.optional(doc(boundedBytes(255), 'The text that chose the partition, if it was not the idempotency key.'))
+  partitionBy: v.optional(
+    doc(boundedBytes(255), 'The text that chose the partition, if it was not the idempotency key.')
+  )
 }
 
 const pending = {

@@ -71,7 +71,7 @@ type RecordApi =
   'offsetForLeaderEpoch' |
   'deleteRecords' |
   'describeProducers' |
-  `delayed${'Produce' | 'Query' | 'Cancel' | 'Reschedule' | 'List'}` |
+  `delayed${'Produce' | 'Query' | 'Cancel' | 'Reschedule' | 'Release' | 'List'}` |
   `half${'Prepare' | 'Commit' | 'Rollback' | 'Check' | 'State'}` |
   `ordered${'Produce' | 'Slots'}`
 

@@ -1,0 +1,24 @@
+// An unpaid order expires, unless "paid" arrives first. Needs a broker on 127.0.0.1:9092:
+// `node delayed-order-expiry.mjs`
+import { RingMQ } from 'ringmq'
+
+const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'] })
+const delayed = client.delayedProducer()
+const topic = 'order-events'
+
+// A shop would wait '30m'.
+for (const order of ['order-1', 'order-2']) {
+  await delayed.produceDelayedAfter({ topic, key: order, value: 'expired' }, '3s', { ownId: order })
+}
+
+// One message reports the payment and cancels the expiry, so consumers never get "expired" after "paid".
+await delayed.produceDelayedAfter({ topic, key: 'order-1', value: 'paid' }, 0, { cancel: 'order-1' })
+
+const done = new AbortController()
+await client.consumer({ group: 'shop', topics: [topic] }).run(messages => {
+  for (const { key, value } of messages) {
+    console.log(`${key}: ${value}`)
+    if (String(key) === 'order-2') done.abort()
+  }
+}, { signal: done.signal })
+await client.close()
