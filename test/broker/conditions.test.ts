@@ -59,7 +59,7 @@ t.test('kafkajs signals in compressed batches and transactions', async t => {
 t.test('a chain stays in one partition, and runs link by link', async t => {
   const topic = 'chain'
   await createTopic(raw, topic, 8)
-  const link = { hold: '30d', partitionBy: 'anna' }
+  const link = { hold: '30d', partitionBy: 'anna' } as const
   const { id } = await delayed.produceDelayedAfter({ topic, value: 'third' }, '7d', { ...link, ownId: 'c' })
   await delayed.produceDelayedAfter({ topic, value: 'second' }, '1d', { ...link, ownId: 'b', release: 'c' })
   await delayed.produceDelayedAfter({ topic, value: 'first' }, '1h', { partitionBy: 'anna', release: 'b' })

@@ -13,6 +13,7 @@
 import type { SignalAction } from '../../base/domain/conditions.ts'
 import { type Signal, signalOf } from '../../pending/conditions.ts'
 import { EntryWriter } from '../../pending/entries.ts'
+import { isDelayed } from '../../pending/listing.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -133,7 +134,7 @@ export class Signals {
     const queue = queues.holding(rows.id(row)) ?? queues.of(rows.rare(row).idempotencyKey)
     if (queue !== undefined) queues.changed.add(queue)
     // A replacement is resolved when it has become a message.
-    if (rows.state(row) !== RowState.signal) queues.remove(rows.id(row))
+    if (isDelayed(rows.state(row))) queues.remove(rows.id(row))
   }
 
   /** Called when the row with this id was removed. */
@@ -144,6 +145,7 @@ export class Signals {
   /** Called before the row of an aborted transaction is removed. */
   aborted (row: number): void {
     this.changed(row)
+    this.ended(this.#options.store().rows.id(row))
   }
 
   /**

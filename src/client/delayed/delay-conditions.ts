@@ -20,13 +20,13 @@ export interface DelayConditions {
   readonly hold?: Duration | undefined
   /** Cancels the message with this `ownId` when this one is delivered. This message goes to that one's partition. */
   readonly cancel?: string | undefined
-  /** Releases the held message with this `ownId` when this one is delivered. It selects the partition as `cancel` does. */
+  /** Releases the held message with this `ownId` when this one is delivered. The partition is as for `cancel`. */
   readonly release?: string | undefined
   /** Among the due messages of a partition, the smallest priority is delivered first. The default is 1024. */
   readonly priority?: number | undefined
   /**
    * A text that selects the partition as a message's key does, in place of `ownId`, `cancel` and `release`. A message
-   * can act only on its own partition, so all links of a chain need the same text. So do calls that name them by `ownId`.
+   * acts only on its own partition, so all links of a chain need the same text, as do calls that name them by `ownId`.
    */
   readonly partitionBy?: string | undefined
 }

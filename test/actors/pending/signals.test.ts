@@ -65,10 +65,11 @@ t.test('the signals of a batch act in order, also across turns, and leave no row
 t.test('a cancel that is appended at any moment of a delivery either precedes it or is too late', async t => {
   const { cluster, leader } = await setUp({ initial: [1, 2, 3] })
   const outcomes = new Set<string>()
-  for (let step = 0; step < 24; step++) {
+  leader.disk.delayMs = () => 2
+  for (let step = 0; step < 20; step++) {
     const start = values(leader).length
-    await put(cluster, leader, record('timeout', { ms: 20, id: `order-${step}` }))
-    await cluster.run(step)
+    cluster.ask(leader, append(record('timeout', { ms: 20, id: `order-${step}` })))
+    await cluster.run(15 + step)
     await put(cluster, leader, record('paid', { cancel: `order-${step}` }))
     await cluster.run(50)
     outcomes.add(values(leader).slice(start).join())

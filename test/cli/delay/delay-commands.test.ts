@@ -135,7 +135,7 @@ t.test('wrong words are explained', async t => {
     [['send', '--topic', 'orders', '--message', 'x'], /one of: --after DURATION, --at TIME, --level LEVEL/],
     [
       ['send', '--topic', 'orders', '--message', 'x', '--after', '5s', '--own-id', ''],
-      /ownId: "" is not allowed; allowed: a text of 1 to 255 bytes/
+      /--own-id: "" is not allowed; allowed: a text of 1 to 255 bytes/
     ],
     [
       ['send', '--topic', 'orders', '--message', 'x', '--after', '5'],

@@ -34,7 +34,8 @@ const pending = {
   partition: known,
   state: doc(
     v.string(),
-    '`waiting`, `held`, `delivered`, `cancelled`, `replaced`, `expired`, `ended`, `prepared`, `inDoubt` or `rolledBack`.'
+    '`waiting`, `held`, `delivered`, `cancelled`, `replaced`, `expired`, `ended`, ' +
+      '`prepared`, `inDoubt` or `rolledBack`.'
   ),
   dueMs: doc(known, 'For a held message, when it expires.'),
   bytes: v.number(),
