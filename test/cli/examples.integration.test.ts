@@ -25,6 +25,7 @@ t.teardown(async () => await sdk.close())
 const folder = t.testdir({
   'app.log': 'one\ntwo\n',
   'photos.txt': 'cat.png\ndog.png\n',
+  'flow.json': '{"tube": "zip", "children": [{"tube": "resize", "body": "cat.png"}]}\n',
   'report.json': '{}\n',
   'broker.yaml': 'log: { flush: os }\n'
 })
@@ -102,13 +103,18 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
     async () => ({ '3f9c2a71b0de': (await sdk.admin().createSilence({ durationMs: 3_600_000 })).id })
   ],
   [/^transactions describe /, async () => await openTransaction('billing-1')],
-  [/^jobs (reserve|stats|peek|delete|bury|pause) /, async () => ({ 17: await putJob(), 18: await putJob() })],
-  [/^jobs kick /, async () => ({ 17: await putJob('--delay 1h') })],
-  [/^jobs (release|touch) /, async () => {
+  [/^jobs wait /, async () => {
+    const id = (await run('jobs put exports invoices --keep 1h --priority 0')).stdout.trim()
+    await run('jobs reserve exports --result sent')
+    return { 17: id }
+  }],
+  [/^jobs (release |touch |delete .*--token)/, async () => {
     await putJob()
     const { id, token } = JSON.parse((await run('jobs reserve emails --then keep --json')).stdout)
     return { 17: String(id), 3141592653589793: String(token) }
-  }]
+  }],
+  [/^jobs (reserve|stats|peek|delete|bury|pause) /, async () => ({ 17: await putJob(), 18: await putJob() })],
+  [/^jobs kick /, async () => ({ 17: await putJob('--delay 1h') })]
 ]
 
 for (const example of examples(/^(?!(bench|broker|cluster|log|security|whoami|user|acl|quota|profile)\b)/)) {

@@ -1,4 +1,8 @@
 /** Parses and validates the arguments of the `jobs` commands before any request is sent. */
+import { jobBounds } from '../../base/domain/job-bounds.ts'
+import { cutText } from '../../base/text/cut.ts'
+import type { JobToFinish, NewJob } from '../../client/jobs/job-client.ts'
+import { jobErrorBytesMax } from '../../protocol/jobs.ts'
 import type { ClientFlags } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { parseSpan, reject } from '../terminal/times.ts'
@@ -14,8 +18,21 @@ export interface JobsFlags extends ClientFlags {
   readonly state?: string
   readonly id?: boolean
   readonly token?: string
+  readonly key?: string
+  readonly keep?: string
+  readonly error?: string
+  readonly result?: string
+  readonly progress?: string
+  readonly concurrency?: string
+  readonly keyConcurrency?: string
+  readonly rate?: string
+  readonly burst?: string
+  readonly attempts?: string
+  readonly clear?: boolean
 }
 
+const defaultPriority = 1024
+const defaultTtrMs = 60_000
 const tubeBytesMax = 200
 const ownIdBytesMax = 255
 const priorityMax = 2 ** 32 - 1
@@ -32,16 +49,54 @@ export function checkTubes (names: readonly string[]): void {
   }
 }
 
-export function checkOwnId (text: string): string {
-  return hasBytes(text, ownIdBytesMax) ? text : reject('--own-id', text, `a text of 1 to ${ownIdBytesMax} bytes`)
+/** The flags of `jobs put` that describe a job. */
+export const shapeFlags = ['priority', 'delay', 'ttr', 'ownId', 'key', 'keep'] as const
+type ShapeFlag = typeof shapeFlags[number]
+
+/** @param nameOf  returns what an error calls a flag */
+export function parseJobShape (
+  tube: string,
+  { priority, delay, ttr, ownId, key, keep }: Pick<JobsFlags, ShapeFlag>,
+  nameOf = (flag: ShapeFlag): string => flag === 'ownId' ? '--own-id' : `--${flag}`
+): Omit<NewJob, 'body'> {
+  checkTubes([tube])
+  return {
+    tube,
+    priority: priority === undefined ? defaultPriority : parsePriority(nameOf('priority'), priority),
+    delayMs: delay === undefined ? 0 : parseJobSpan(nameOf('delay'), delay),
+    ttrMs: ttr === undefined ? defaultTtrMs : parseJobSpan(nameOf('ttr'), ttr, 1),
+    uniqueId: ownId === undefined ? undefined : checkText(nameOf('ownId'), ownId, ownIdBytesMax),
+    key: key === undefined ? undefined : checkText(nameOf('key'), key, jobBounds.keyBytesMax),
+    keepMs: keep === undefined ? undefined : parseKeep(nameOf('keep'), keep)
+  }
+}
+
+const checkText = (flag: string, text: string, bytesMax: number): string =>
+  hasBytes(text, bytesMax) ? text : reject(flag, text, `a text of 1 to ${bytesMax} bytes`)
+
+function parseKeep (flag: string, text: string): number | undefined {
+  const ms = parseSpan(flag, text)
+  return ms <= jobBounds.keepMsMax ? ms || undefined : reject(flag, text, 'a duration from 0 to 7d')
+}
+
+/** Parses what a worker reports when it finishes or touches a job. */
+export function parseReport ({ error, result, progress }: JobsFlags): Pick<JobToFinish, 'error' | 'value'> {
+  const [flag, text, bytesMax] = progress === undefined
+    ? ['--result', result, jobBounds.resultBytesMax]
+    : ['--progress', progress, jobBounds.progressBytesMax]
+  const value = text === undefined ? undefined : Buffer.from(text)
+  if (value !== undefined && value.length > bytesMax) {
+    throw new CliError(`${flag} has ${value.length} bytes; allowed: up to ${bytesMax}`, exitCode.usage)
+  }
+  return { error: error === undefined ? undefined : cutText(error, jobErrorBytesMax), value }
 }
 
 const hasBytes = (text: string, bytesMax: number): boolean => text !== '' && Buffer.byteLength(text) <= bytesMax
 
-export function parsePriority (text: string): number {
+function parsePriority (flag: string, text: string): number {
   return /^\d{1,10}$/.test(text) && Number(text) <= priorityMax
     ? Number(text)
-    : reject('--priority', text, `a whole number from 0 to ${priorityMax}`)
+    : reject(flag, text, `a whole number from 0 to ${priorityMax}`)
 }
 
 /** Parses a duration of up to ten years into milliseconds. */

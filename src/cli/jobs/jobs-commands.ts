@@ -5,8 +5,8 @@ import { suggestion } from '../../base/text/nearest.ts'
 import { JobClient, type JobState, type SeenJob, type TubeCounts } from '../../client/jobs/job-client.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { checkTubes, isJobId, type JobsFlags, parseJobIds, parseJobSpan, parseToken } from './job-arguments.ts'
-import { jobAsText, jobsAsText, pauseAsText, seenAsJson, tubeAsJson, tubesAsText } from './jobs-view.ts'
+import { checkTubes, isJobId, type JobsFlags, parseJobIds, parseJobSpan, parseReport, parseToken } from './job-arguments.ts'
+import { childrenAsText, jobAsText, jobsAsText, keysAsText, pauseAsText, seenAsJson, statusAsJson, tubeAsJson, tubesAsText } from './jobs-view.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
@@ -17,7 +17,7 @@ const defaultCount = 20
 const countMax = 1000
 /** The maximum number of jobs that one request changes. */
 const batchJobsMax = 1000
-const states: readonly JobState[] = ['reserved', 'ready', 'delayed', 'buried']
+const states: readonly JobState[] = ['reserved', 'ready', 'delayed', 'blocked', 'buried', 'failed', 'done']
 
 export async function countJobs (
   { cluster, config }: Session,
@@ -32,7 +32,10 @@ export async function countJobs (
     // Brokers omit the tubes that a client may not describe.
     const where = cluster.isSecured ? ' in the tubes on which this client has a right' : ''
     printLine(`there are no jobs${where}; put one with: ${commandLine('jobs put TUBE TEXT', config)}`)
-  } else console.log(tubesAsText(tubes, systemClock.wallMs()))
+  } else {
+    console.log(tubesAsText(tubes, systemClock.wallMs()))
+    if (name !== undefined && tubes[0]!.busiestKeys.length > 0) console.log(keysAsText(tubes[0]!))
+  }
 }
 
 async function findTube (client: JobClient, target: TargetFlags, name: string): Promise<TubeCounts> {
@@ -49,13 +52,14 @@ async function throwUnknownTube (client: JobClient, target: TargetFlags, name: s
 }
 
 export async function peekJobs ({ cluster, config }: Session, { state, json }: JobsFlags, name: string): Promise<void> {
-  const wanted = states.filter(known => state === undefined || known === state.toLowerCase())
+  // Done jobs are listed only on request, because they need no attention.
+  const wanted = states.filter(known => state === undefined ? known !== 'done' : known === state.toLowerCase())
   checkTubes([name])
-  if (wanted.length === 0) reject('--state', state!, 'ready, delayed, reserved or buried')
+  if (wanted.length === 0) reject('--state', state!, 'ready, delayed, reserved, buried, blocked, failed or done')
   const client = new JobClient(cluster)
-  // A number is a job id, unless --state shows that it is the name of a tube.
-  if (state === undefined && isJobId(name)) return await peekJob(client, Number(name), json)
   const count = config.count < 0 ? defaultCount : config.count
+  // A number is a job id, unless --state shows that it is the name of a tube.
+  if (state === undefined && isJobId(name)) return await peekJob(client, Number(name), count, json)
   const [tube] = await client.tubes(name)
   const found: SeenJob[] = []
   let left = 0
@@ -65,16 +69,23 @@ export async function peekJobs ({ cluster, config }: Session, { state, json }: J
     left += Math.max(0, tube![state] - jobs.length)
   }
   if (json === true) printJson(found.map(seenAsJson))
-  else if (found.length + left === 0) printLine(`tube ${name} has no ${state === undefined ? '' : `${state} `}jobs`)
-  else console.log(jobsAsText(found, systemClock.wallMs()))
+  else if (found.length + left === 0) {
+    const kind = state ?? (tube !== undefined && tube.done > 0 ? 'unfinished' : undefined)
+    printLine(`tube ${name} has no ${kind === undefined ? '' : `${kind} `}jobs`)
+  } else console.log(jobsAsText(found, systemClock.wallMs()))
   if (left > 0) printNote(`there are ${left} more; see up to ${countMax} of each state with --count N`)
 }
 
-async function peekJob (client: JobClient, id: number, json: boolean | undefined): Promise<void> {
+async function peekJob (client: JobClient, id: number, count: number, json: boolean | undefined): Promise<void> {
   const job = await client.find(id)
   if (job === undefined) throw new CliError(`there is no job ${id}`, exitCode.notFound)
-  if (json === true) printJson(seenAsJson(job))
-  else for (const line of jobAsText(job, systemClock.wallMs())) printLine(line)
+  const children = job.children === 0 || count === 0 ? [] : (await client.childrenPage(id, 0, count)).jobs
+  if (json === true) printJson({ ...seenAsJson(job), ...job.children > 0 && { children: children.map(statusAsJson) } })
+  else {
+    for (const line of jobAsText(job, systemClock.wallMs())) printLine(line)
+    if (children.length > 0) console.log(childrenAsText(children))
+  }
+  if (job.children > children.length) printNote(`it has ${job.children - children.length} more children; see them with --count N`)
 }
 
 export async function kickJobs (session: Session, flags: JobsFlags, names: readonly string[]): Promise<void> {
@@ -120,7 +131,8 @@ export async function finishJobs (
 ): Promise<void> {
   const ids = parseJobIds(names)
   const token = parseToken(flags.token)
-  if (token === 0 && (command === 'release' || command === 'touch')) {
+  const report = parseReport(flags)
+  if (token === 0 && (command === 'release' || command === 'touch' || report.value !== undefined)) {
     throw new CliError(
       'this needs the token of the reservation; use --token TOKEN, as printed by `jobs reserve --then keep`',
       exitCode.usage
@@ -131,7 +143,7 @@ export async function finishJobs (
   const client = new JobClient(cluster)
   const responses: Array<{ readonly isDone: boolean }> = []
   for (let at = 0; at < ids.length; at += batchJobsMax) {
-    responses.push(...await client.finish(ids.slice(at, at + batchJobsMax).map(id => ({ id, token, to, delayMs }))))
+    responses.push(...await client.finish(ids.slice(at, at + batchJobsMax).map(id => ({ id, token, to, delayMs, ...report }))))
   }
   const done = ids.filter((_id, i) => responses[i]!.isDone)
   const left = ids.filter((_id, i) => !responses[i]!.isDone)

@@ -5,6 +5,9 @@ import type { JobsFlags } from './job-arguments.ts'
 
 const commands = async (): Promise<typeof import('./jobs-commands.ts')> => await import('./jobs-commands.ts')
 
+const resultOption = ['--result <text>', 'result of the job, which is stored if it has --keep or a parent'] as const
+const errorOption = ['--error <text>', 'why the job has failed; the first 256 bytes are kept'] as const
+
 export function addJobsCommands (program: Command): void {
   const jobs = program.command('jobs').description('put, reserve, inspect and manage jobs')
   const add = (name: string, about: string, lines: readonly string[], run: ClientRun<JobsFlags>): Command =>
@@ -19,7 +22,8 @@ export function addJobsCommands (program: Command): void {
     [
       "put emails 'welcome anna' --delay 5m",
       'put photos --file photos.txt --ttr 10m',
-      'put reports --whole < report.json'
+      'put reports --whole < report.json',
+      'put exports invoices --key anna --keep 1h'
     ],
     async (session, flags, [tube, body]) =>
       await (await import('./jobs-put-command.ts')).putJobs(session, flags, tube!, body)
@@ -30,6 +34,29 @@ export function addJobsCommands (program: Command): void {
     .option('--delay <duration>', 'delay before the job is ready, such as 90s, 30m or P1D')
     .option('--ttr <duration>', 'time to run: how long a worker may hold the job before it is released (default: 60s)')
     .option('--own-id <id>', 'idempotency key: no second job is put while the tube has a job with this key')
+    .option('--key <key>', 'tenant of the job: workers are shared fairly among the keys of a tube')
+    .option('--keep <duration>', 'keep the job with its result for this long after it is done, up to 7d')
+  add(
+    'put-flow [file]',
+    'put a tree of jobs from a JSON file or stdin, in which each parent waits for its children; prints the id of the root',
+    ['put-flow flow.json'],
+    async (session, flags, [file]) => await (await import('./jobs-put-command.ts')).putFlow(session, flags, file)
+  )
+    .addHelpText(
+      'after',
+      '\nA flow looks like this:\n' +
+        '  {"tube": "zip", "body": "album 7", "keep": "1h", "children": [{"tube": "resize", "body": "cat.png"}]}\n' +
+        'Each job may have priority, delay, ttr, key and keep, as the flags of put. A body that is not a string is ' +
+        'stored as JSON. The root may have ownId, and "onChildFailure": "run" to let parents run after a child is buried.'
+    )
+  add(
+    'wait <ids...>',
+    'wait until jobs have ended, and print their results',
+    ['wait 17', 'wait 17 --wait-timeout 30s --json'],
+    async (session, flags, ids) => await (await import('./jobs-wait-command.ts')).waitForJobs(session, flags, ids)
+  )
+    .option('--wait-timeout <duration>', 'longest wait; 0: do not wait (default: no limit)')
+    .addHelpText('after', '\nOnly a job that was put with --keep has a result. The command fails unless all jobs are done.')
   add(
     'reserve <tubes...>',
     'reserve the next job, print its body and delete it',
@@ -43,6 +70,8 @@ export function addJobsCommands (program: Command): void {
       'longest wait for a job; 0: do not wait (default: no limit)'
     )
     .option('--then <what>', 'what to do with a job after printing it: delete, bury, release or keep (default: delete)')
+    .option(...resultOption)
+    .option(...errorOption)
     .addHelpText(
       'after',
       '\nWith --then keep, the job stays reserved until its time to run expires. ' +
@@ -54,14 +83,15 @@ export function addJobsCommands (program: Command): void {
     ['stats', 'stats emails --json'],
     async (session, flags, [tube]) => await (await commands()).countJobs(session, flags, tube)
   )
-    .addHelpText('after', '\nWaiting counts the workers that wait for a job of the tube.')
+    .addHelpText('after', '\nWaiting counts the workers that wait for a job of the tube. Blocked jobs wait for their children, failed ones ' +
+ 'for a buried descendant, and done ones are kept for their results.')
   add('peek <job-or-tube>', 'show a job by its id, or the next jobs of a tube, without reserving them', [
     'peek 17',
     'peek emails',
     'peek emails --state buried --count 100'
   ], async (session, flags, [name]) => await (await commands()).peekJobs(session, flags, name!))
-    .option('--state <state>', 'only jobs of the tube that are ready, delayed, reserved or buried')
-    .option('--count <n>', 'maximum number of jobs per state, up to 1000 (default: 20)')
+    .option('--state <state>', 'only jobs of the tube that are ready, delayed, reserved, buried, blocked, failed or done')
+    .option('--count <n>', 'maximum number of jobs per state or of children, up to 1000 (default: 20)')
   add('kick <tubes...>', 'make the buried jobs of tubes ready again', [
     'kick emails',
     'kick emails --count 1',
@@ -73,18 +103,21 @@ export function addJobsCommands (program: Command): void {
     add(
       'delete <ids...>',
       'delete jobs',
-      ['delete 17 18'],
+      ['delete 17 18', 'delete 17 --token 3141592653589793 --result sent'],
       async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'delete', ids)
     )
   )
+    .option(...resultOption)
+    .addHelpText('after', '\nWithout --token, deleting a job of a flow cancels it, and with it the jobs that depend on it.')
   byWorker(
     add(
       'bury <ids...>',
       'put jobs aside, so that no worker gets them until they are kicked',
-      ['bury 17'],
+      ['bury 17', "bury 17 --error 'no such address'"],
       async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'bury', ids)
     )
   )
+    .option(...errorOption)
   byWorker(
     add(
       'release <ids...>',
@@ -93,6 +126,7 @@ export function addJobsCommands (program: Command): void {
       async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'release', ids)
     )
   )
+    .option(...errorOption)
     .option('--delay <duration>', 'delay before the job is ready, such as 90s, 30m or P1D')
   byWorker(
     add(
@@ -102,6 +136,20 @@ export function addJobsCommands (program: Command): void {
       async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'touch', ids)
     )
   )
+    .option('--progress <text>', 'how far the job has come, in up to 1 KiB; peek shows it')
+  add(
+    'limit <tube>',
+    'show or change the limits of a tube, for all workers together',
+    ['limit mail --key-concurrency 2 --rate 100/1s', 'limit mail', 'limit mail --clear'],
+    async (session, flags, [tube]) => await (await import('./jobs-limit-command.ts')).limitTube(session, flags, tube!)
+  )
+    .option('--concurrency <n>', 'most jobs that are reserved at once')
+    .option('--key-concurrency <n>', 'most jobs of one key that are reserved at once')
+    .option('--rate <n/period>', 'most reservations per period of up to a minute, such as 100/1s')
+    .option('--burst <n>', 'most reservations that an idle tube saves up (default: those of one period)')
+    .option('--attempts <n>', 'bury a job that loses its worker or exceeds its time to run after this many attempts')
+    .option('--clear', 'remove the limits that are not given')
+    .addHelpText('after', '\nThe limits that are not given stay as they are. 0 removes one.')
   add('pause <tube> <duration>', 'stop reservations from a tube for a while; 0 ends the pause', [
     'pause emails 5m',
     'pause emails 0'

@@ -1,12 +1,16 @@
-/** `jobs put` creates jobs from an argument, from each line of a file or stdin, or from the whole input. */
+/**
+ * `jobs put` creates jobs from an argument, from each line of a file or stdin, or from the whole input. `jobs put-flow`
+ * creates a flow from JSON.
+ */
 import { createReadStream } from 'node:fs'
 import { addAbortSignal } from 'node:stream'
 import { RingMQError } from '../../client/errors/error.ts'
-import { JobClient, type NewJob } from '../../client/jobs/job-client.ts'
+import { JobClient } from '../../client/jobs/job-client.ts'
 import { placeOf, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode } from '../failure.ts'
 import { noteEncoding, openFile, readBytes } from '../terminal/input.ts'
-import { checkOwnId, checkTubes, type JobsFlags, parseJobSpan, parsePriority } from './job-arguments.ts'
+import { parseFlow } from './flow-file.ts'
+import { type JobsFlags, parseJobShape } from './job-arguments.ts'
 import { LineSplitter } from '../terminal/lines.ts'
 import { printNote } from '../terminal/output.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
@@ -16,8 +20,8 @@ import { plural } from '../terminal/table.ts'
 const batchJobsMax = 1000
 /** The upper bound of `jobs_max_bytes`: no broker accepts a larger job. */
 const bodyBytesMax = 16 * 2 ** 20
-const defaultPriority = 1024
-const defaultTtrMs = 60_000
+/** Leaves room for the JSON around the largest bodies of a flow. */
+const flowFileBytesMax = 64 * 2 ** 20
 
 export async function putJobs (
   { cluster, config }: Session,
@@ -32,7 +36,7 @@ export async function putJobs (
   if (ownId !== undefined && text === undefined && !whole) {
     throw new CliError('--own-id is for one job; give its text, or use --whole', exitCode.usage)
   }
-  const shape = shapeOf(tube, flags)
+  const shape = parseJobShape(tube, flags)
   const path = file === undefined ? undefined : openFile(file).path
   // Check the connection first, so that the user does not type lines for an unreachable broker.
   await cluster.brokers()
@@ -45,14 +49,14 @@ export async function putJobs (
     const bodies = text !== undefined
       ? [[Buffer.from(text)]]
       : whole
-      ? wholeOf(inputOf(path, whole, stop.signal))
+      ? [[await wholeOf(inputOf(path, whole, stop.signal), bodyBytesMax)]]
       : linesOf(inputOf(path, whole, stop.signal))
     for await (const batch of bodies) {
       open = batch.length
       const put = await client.put(batch.map(body => ({ ...shape, body })))
       open = 0
       count += put.length
-      for (const job of put) show(job, flags)
+      for (const job of put) show(job, flags.json, ownId)
     }
   } catch (error) {
     const { text, code } = stop.code === undefined
@@ -65,26 +69,22 @@ export async function putJobs (
   }
 }
 
+export async function putFlow ({ cluster }: Session, { json }: JobsFlags, file: string | undefined): Promise<void> {
+  const input = file === undefined ? process.stdin : createReadStream(openFile(file).path)
+  if (file === undefined && process.stdin.isTTY) printNote('type the flow as JSON; Ctrl-D ends')
+  const jobs = parseFlow(await wholeOf(input, flowFileBytesMax))
+  show((await new JobClient(cluster).put(jobs)).at(-1)!, json, jobs.at(-1)!.uniqueId)
+}
+
 function describeStored (count: number, open: number): string {
   if (count + open === 0) return 'no job is stored'
   return `${plural(count, 'job')} ${count === 1 ? 'is' : 'are'} stored${count === 0 ? '' : ` (lines 1 to ${count})`}` +
     (open === 0 ? '' : `, and perhaps up to ${open} more, which the broker did not acknowledge`)
 }
 
-function shapeOf (tube: string, { priority, delay, ttr, ownId }: JobsFlags): Omit<NewJob, 'body'> {
-  checkTubes([tube])
-  return {
-    tube,
-    priority: priority === undefined ? defaultPriority : parsePriority(priority),
-    delayMs: delay === undefined ? 0 : parseJobSpan('--delay', delay),
-    ttrMs: ttr === undefined ? defaultTtrMs : parseJobSpan('--ttr', ttr, 1),
-    uniqueId: ownId === undefined ? undefined : checkOwnId(ownId)
-  }
-}
-
-function show ({ id, isNew }: { readonly id: number, readonly isNew: boolean }, { json, ownId }: JobsFlags): void {
-  console.log(json === true ? JSON.stringify({ id, isNew }) : String(id))
-  if (!isNew && json !== true) printNote(`job ${id} already has the idempotency key ${ownId}; no new job was put`)
+function show ({ id, isNew }: { readonly id: number, readonly isNew: boolean }, json = false, ownId = ''): void {
+  console.log(json ? JSON.stringify({ id, isNew }) : String(id))
+  if (!isNew && !json) printNote(`job ${id} already has the idempotency key ${ownId}; no new job was put`)
 }
 
 function inputOf (path: string | undefined, isWhole: boolean, signal: AbortSignal): AsyncIterable<Buffer> {
@@ -93,15 +93,15 @@ function inputOf (path: string | undefined, isWhole: boolean, signal: AbortSigna
   return addAbortSignal(signal, process.stdin)
 }
 
-async function* wholeOf (input: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]> {
+async function wholeOf (input: AsyncIterable<Buffer>, bytesMax: number): Promise<Buffer> {
   const chunks: Buffer[] = []
   let bytes = 0
   for await (const chunk of input) {
     chunks.push(chunk)
     bytes += chunk.length
-    if (bytes > bodyBytesMax) throw new RangeError(`the input is longer than ${bodyBytesMax} bytes`)
+    if (bytes > bytesMax) throw new RangeError(`the input is longer than ${bytesMax} bytes`)
   }
-  yield [Buffer.concat(chunks, bytes)]
+  return Buffer.concat(chunks, bytes)
 }
 
 /**

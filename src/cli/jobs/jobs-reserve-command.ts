@@ -1,9 +1,9 @@
 /** `jobs reserve` reserves jobs as a worker does, prints them, and then finishes them as --then says. */
 import { cryptoRandom, uint53 } from '../../base/prng.ts'
-import { type ClaimedJob, JobClient } from '../../client/jobs/job-client.ts'
+import { type ClaimedJob, JobClient, type JobToFinish } from '../../client/jobs/job-client.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { checkTubes, type JobsFlags, parseJobSpan } from './job-arguments.ts'
+import { checkTubes, type JobsFlags, parseJobSpan, parseReport } from './job-arguments.ts'
 import { jobAsJson } from './jobs-view.ts'
 import { printNote } from '../terminal/output.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
@@ -32,6 +32,11 @@ export async function reserveJobs (
       exitCode.usage
     )
   }
+  const report = parseReport(flags)
+  if (report.value !== undefined && to !== 'deleted') throw new CliError('--result needs --then delete', exitCode.usage)
+  if (report.error !== undefined && to !== 'buried' && to !== 'ready') {
+    throw new CliError('--error needs --then bury or --then release', exitCode.usage)
+  }
   const waitMs = waitTimeout === undefined ? Infinity : parseJobSpan('--wait-timeout', waitTimeout)
 
   const stop = new StopSignal()
@@ -52,7 +57,7 @@ export async function reserveJobs (
       hasCome = true
       const isPrinted = !signal.aborted && await print(jobs, json, to === undefined ? token : undefined, signal)
       const outcome = isPrinted ? to : 'ready'
-      if (outcome !== undefined) await finish(client, jobs, token, outcome)
+      if (outcome !== undefined) await finish(client, jobs, { token, to: outcome, ...isPrinted && report })
       else if (!json) {
         printNote(
           `when this is done: ${
@@ -101,10 +106,9 @@ async function print (
 async function finish (
   client: JobClient,
   jobs: readonly ClaimedJob[],
-  token: number,
-  to: 'deleted' | 'buried' | 'ready'
+  change: Omit<JobToFinish, 'id'>
 ): Promise<void> {
-  const responses = await client.finish(jobs.map(({ id }) => ({ id, token, to })))
+  const responses = await client.finish(jobs.map(({ id }) => ({ id, ...change })))
   const late = jobs.filter((_job, i) => !responses[i]!.isDone).map(({ id }) => id)
   if (late.length > 0) {
     throw new CliError(

@@ -2,6 +2,8 @@
 import { isUtf8 } from 'node:buffer'
 import { formatBytes } from '../../base/text/units.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../client/jobs/job-client.ts'
+import type { JobStatus } from '../../client/jobs/job-status.ts'
+import { limitsAsText } from '../../client/jobs/tube-limits.ts'
 import { bytesAsJson } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { spanAsText } from '../terminal/times.ts'
@@ -10,55 +12,78 @@ const notPaused = '-'
 /** Matches the prefix of a body that fits into a table row. */
 const bodyBeginning = /^[^]{0,60}/u
 
-export function tubesAsText (tubes: readonly TubeCounts[], nowMs: number): string {
-  const table = new Table(['tube', 'ready', 'delayed', 'reserved', 'buried', 'waiting', 'paused until'])
-  for (const { name, ready, delayed, reserved, buried, waiting, pauseLeftMs } of tubes) {
-    table.push([
-      name,
-      ready,
-      delayed,
-      reserved,
-      buried,
-      waiting,
-      pauseLeftMs === 0 ? notPaused : pauseAsText(pauseLeftMs, nowMs)
-    ])
-  }
+interface Column<Row> {
+  readonly title: string
+  readonly cell: (row: Row) => string | number
+  /** Whether the column is left out if all its cells are 0 or empty. */
+  readonly isRare?: true
+}
+
+function tableOf<Row> (rows: readonly Row[], columns: ReadonlyArray<Column<Row>>): string {
+  const shown = columns.filter(({ cell, isRare }) => isRare !== true || rows.some(row => cell(row)))
+  const table = new Table(shown.map(({ title }) => title))
+  for (const row of rows) table.push(shown.map(({ cell }) => cell(row)))
   return table.toString()
 }
 
-export const tubeAsJson = ({ name, ready, delayed, reserved, buried, waiting, pauseLeftMs }: TubeCounts): object => ({
-  tube: name,
-  ready,
-  delayed,
-  reserved,
-  buried,
-  waiting,
-  pauseLeftMs
-})
+const heldTexts = { concurrency: 'concurrency', keyConcurrency: 'key concurrency', rate: 'rate', pause: '' } as const
+
+export const tubesAsText = (tubes: readonly TubeCounts[], nowMs: number): string => tableOf(tubes, [
+  { title: 'tube', cell: tube => tube.name },
+  { title: 'ready', cell: tube => tube.ready },
+  { title: 'delayed', cell: tube => tube.delayed },
+  { title: 'reserved', cell: tube => tube.reserved },
+  { title: 'buried', cell: tube => tube.buried },
+  { title: 'blocked', cell: tube => tube.blocked, isRare: true },
+  { title: 'failed', cell: tube => tube.failed, isRare: true },
+  { title: 'done', cell: tube => tube.done, isRare: true },
+  { title: 'waiting', cell: tube => tube.waiting },
+  { title: 'paused until', cell: ({ pauseLeftMs }) => pauseLeftMs === 0 ? notPaused : pauseAsText(pauseLeftMs, nowMs) },
+  { title: 'limits', cell: ({ limits }) => limits === null ? '' : limitsAsText(limits), isRare: true },
+  { title: 'held by', cell: ({ heldBy }) => heldBy === undefined ? '' : heldTexts[heldBy], isRare: true }
+])
+
+export const keysAsText = ({ busiestKeys, keys }: TubeCounts): string => tableOf(busiestKeys, [
+  { title: keys > busiestKeys.length ? `busiest of ${keys} keys` : 'key', cell: ({ key }) => key },
+  { title: 'ready', cell: ({ ready }) => ready },
+  { title: 'reserved', cell: ({ reserved }) => reserved }
+])
+
+export function tubeAsJson (tube: TubeCounts): object {
+  const { name, ready, delayed, reserved, buried, blocked, failed, done, waiting, pauseLeftMs } = tube
+  const { limits, heldBy = null, keys, keysAtLimit, busiestKeys } = tube
+  const counts = { ready, delayed, reserved, buried, blocked, failed, done, waiting }
+  return { tube: name, ...counts, pauseLeftMs, limits, heldBy, keys, keysAtLimit, busiestKeys }
+}
 
 /** Formats the end of a pause, and the time until then. */
 export const pauseAsText = (leftMs: number, nowMs: number): string =>
   `${new Date(nowMs + leftMs).toISOString()} (in ${spanAsText(leftMs)})`
 
-export function jobsAsText (jobs: readonly SeenJob[], nowMs: number): string {
-  const table = new Table(['id', 'state', 'age', 'attempts', 'priority', 'size', 'body'])
-  for (const job of jobs) {
-    table.push([
-      job.id,
-      stateAsText(job),
-      ageAsText(job, nowMs),
-      job.attempts,
-      job.priority,
-      formatBytes(job.body.length),
-      bodyAsText(job.body)
-    ])
-  }
-  return table.toString()
-}
+export const jobsAsText = (jobs: readonly SeenJob[], nowMs: number): string => tableOf(jobs, [
+  { title: 'id', cell: job => job.id },
+  { title: 'state', cell: stateAsText },
+  { title: 'age', cell: job => ageAsText(job, nowMs) },
+  { title: 'attempts', cell: job => job.attempts },
+  { title: 'priority', cell: job => job.priority },
+  { title: 'key', cell: job => job.key, isRare: true },
+  { title: 'parent', cell: job => job.parent || '', isRare: true },
+  { title: 'size', cell: job => formatBytes(job.body.length) },
+  { title: jobs[0]?.state === 'done' ? 'result' : 'body', cell: job => bodyAsText(job.body) },
+  { title: 'last error', cell: job => beginningOf(job.lastError), isRare: true }
+])
 
-/** Returns a summary line for the job, followed by its whole body if that is text. */
+export const childrenAsText = (children: readonly JobStatus[]): string => tableOf(children, [
+  { title: 'child', cell: job => job.id },
+  { title: 'tube', cell: job => job.tube },
+  { title: 'state', cell: job => job.state === 'done' ? job.verdict : job.state },
+  { title: 'result', cell: job => job.resultDropped ? '(dropped)' : job.result ? bodyAsText(job.result) : '', isRare: true },
+  { title: 'last error', cell: job => beginningOf(job.lastError ?? ''), isRare: true }
+])
+
+/** Returns a summary line for the job, its last error and progress, and its whole body or result if that is text. */
 export function jobAsText (job: SeenJob, nowMs: number): string[] {
-  const { id, tube, priority, ttrMs, attempts, body } = job
+  const { id, tube, priority, ttrMs, attempts, key, parent, body, lastError, progress } = job
   const facts = [
     `job ${id}`,
     `tube ${tube}`,
@@ -67,42 +92,80 @@ export function jobAsText (job: SeenJob, nowMs: number): string[] {
     plural(attempts, 'attempt'),
     `priority ${priority}`,
     `time to run ${spanAsText(ttrMs)}`,
-    formatBytes(body.length)
+    ...key === '' ? [] : [`key ${key}`],
+    ...parent === 0 ? [] : [`parent ${parent}`],
+    job.resultDropped ? 'result dropped' : `${job.state === 'done' ? 'result ' : ''}${formatBytes(body.length)}`
   ]
-  return [facts.join('  '), ...isUtf8(body) ? linesOf(body) : ['  (no text; see it with --json)']]
+  return [facts.join('  '),
+    ...lastError === '' ? [] : [`last error: ${lastError}`],
+    ...progress === null ? [] : [`progress: ${bodyAsText(progress)}`],
+    ...isUtf8(body) ? linesOf(body) : ['  (no text; see it with --json)']]
 }
 
 const linesOf = (body: Uint8Array): string[] =>
   body.length === 0 ? [] : bufferOf(body).toString().replace(/\n$/, '').split('\n').map(line => `  ${line}`)
 
-function stateAsText ({ state, remainingMs }: SeenJob): string {
-  if (state === 'delayed') return `delayed for ${spanAsText(remainingMs)}`
-  return state === 'reserved' ? `reserved for ${spanAsText(remainingMs)}` : state
+function stateAsText ({ state, remainingMs, outcome, unfinishedChildren, children }: SeenJob): string {
+  switch (state) {
+    case 'delayed':
+    case 'reserved':
+      return `${state} for ${spanAsText(remainingMs)}`
+    case 'blocked':
+      return `blocked by ${unfinishedChildren} of ${children === 1 ? '1 child' : `${children} children`}`
+    case 'done':
+      return `${outcome === 'completed' ? 'done' : outcome}${remainingMs > 0 ? `, kept for ${spanAsText(remainingMs)}` : ''}`
+    case 'failed':
+      return 'failed by a buried descendant'
+    case 'ready':
+    case 'buried':
+      return state
+  }
 }
 
 /** The age is clamped to 0, because the clocks of the broker and of this machine may differ. */
 const ageAsText = ({ createdMs }: SeenJob, nowMs: number): string => spanAsText(Math.max(0, nowMs - createdMs))
 
-function bodyAsText (body: Uint8Array): string {
-  if (!isUtf8(body)) return '(no text)'
-  const text = bufferOf(body).toString()
+export const bodyAsText = (body: Uint8Array): string => isUtf8(body) ? beginningOf(bufferOf(body).toString()) : '(no text)'
+
+function beginningOf (text: string): string {
   const beginning = bodyBeginning.exec(text)![0]
   return beginning.length < text.length ? `${beginning}…` : text
 }
 
+/** The fields that do not apply are left out. A done job has a `result` in place of its `body`. */
 export function seenAsJson (job: SeenJob): object {
-  const { state, remainingMs, createdMs } = job
-  return { ...jobAsJson(job), state, remainingMs, created: new Date(createdMs) }
+  const { state, remainingMs, createdMs, outcome, onChildFailure, progress } = job
+  return {
+    ...jobAsJson(job, state === 'done' ? 'result' : 'body'),
+    state,
+    remainingMs,
+    created: new Date(createdMs),
+    keepMs: job.keepMs || undefined,
+    parent: job.parent || undefined,
+    onChildFailure,
+    outcome,
+    resultDropped: job.resultDropped || undefined,
+    lastError: job.lastError || undefined,
+    ...progress !== null && bytesAsJson('progress', progress)
+  }
 }
 
 /** A UTF-8 body is shown as text, and any other body in base64 as `bodyBase64`. */
-export const jobAsJson = ({ id, tube, priority, ttrMs, attempts, body }: ClaimedJob): object => ({
+export const jobAsJson = ({ id, tube, priority, ttrMs, attempts, key, body }: ClaimedJob, name = 'body'): object => ({
   id,
   tube,
   priority,
   ttrMs,
   attempts,
-  ...bytesAsJson('body', body)
+  key: key || undefined,
+  ...bytesAsJson(name, body)
+})
+
+export const statusAsJson = ({ result, progress, resultDropped, ...job }: JobStatus): object => ({
+  ...job,
+  resultDropped: resultDropped || undefined,
+  ...result !== undefined && bytesAsJson('result', result),
+  ...progress !== undefined && bytesAsJson('progress', progress)
 })
 
 const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

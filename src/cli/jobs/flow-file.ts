@@ -1,0 +1,43 @@
+/** Reads a flow from JSON: a job with `children`, whose fields are named after the flags of `jobs put`. */
+import { suggestion } from '../../base/text/nearest.ts'
+import { decodeText } from '../../base/text/text-encoding.ts'
+import { flattenFlow, type FlowNode } from '../../client/jobs/flow-tree.ts'
+import type { NewJob } from '../../client/jobs/job-client.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { reject } from '../terminal/times.ts'
+import { parseJobShape, shapeFlags } from './job-arguments.ts'
+
+const fields = ['tube', 'body', 'children', ...shapeFlags]
+const errorOf = (problem: string): CliError => new CliError(problem, exitCode.usage)
+
+export function parseFlow (bytes: Uint8Array): NewJob[] {
+  let tree: unknown
+  try {
+    tree = JSON.parse(decodeText(bytes))
+  } catch (error) {
+    throw errorOf(`the flow is not JSON: ${(error as Error).message}`)
+  }
+  const { onChildFailure = 'fail', ...root } = objectAt(tree, '')
+  if (onChildFailure !== 'fail' && onChildFailure !== 'run') reject('onChildFailure', String(onChildFailure), 'fail, run')
+  return flattenFlow(root, onChildFailure, { read: readJob, errorOf })
+}
+
+function objectAt (node: unknown, path: string): Record<string, unknown> {
+  if (typeof node === 'object' && node !== null && !Array.isArray(node)) return node as Record<string, unknown>
+  throw errorOf(`${path.slice(0, -1) || 'the flow'} must be an object such as {"tube": "emails", "body": "hello"}`)
+}
+
+function readJob (node: unknown, path: string): FlowNode {
+  const { tube, body = '', children = [], ...options } = objectAt(node, path)
+  const flags: Record<string, string> = {}
+  for (const [name, value] of Object.entries(options)) {
+    if (name === 'onChildFailure') throw errorOf(`${path}${name}: only the root sets the policy of a flow`)
+    if (!fields.includes(name)) throw errorOf(`${path}${name} is not a field of a job${suggestion(name, fields)}`)
+    if (typeof value !== 'string' && typeof value !== 'number') throw errorOf(`${path}${name} must be a text or a number`)
+    flags[name] = String(value)
+  }
+  if (typeof tube !== 'string') throw errorOf(`${path}tube must be the name of a tube`)
+  if (!Array.isArray(children)) throw errorOf(`${path}children must be a list of jobs`)
+  const text = typeof body === 'string' ? body : JSON.stringify(body)
+  return { job: { ...parseJobShape(tube, flags, name => path + name), body: Buffer.from(text) }, children }
+}

@@ -1,0 +1,51 @@
+/** `jobs limit` shows or changes the limits of a tube. */
+import { jobBounds } from '../../base/domain/job-bounds.ts'
+import { JobClient, type TubeLimits } from '../../client/jobs/job-client.ts'
+import { holdAsText, limitsAsText } from '../../client/jobs/tube-limits.ts'
+import type { Session } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { printJson, printLine } from '../terminal/output.ts'
+import { parseSpan, reject } from '../terminal/times.ts'
+import { checkTubes, type JobsFlags } from './job-arguments.ts'
+
+const unlimited: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
+
+export async function limitTube ({ cluster }: Session, flags: JobsFlags, name: string): Promise<void> {
+  checkTubes([name])
+  const changes = changesOf(flags)
+  const client = new JobClient(cluster)
+  const [tube] = await client.tubes(name)
+  const limits = { ...unlimited, ...flags.clear !== true && tube?.limits, ...changes }
+  if (limits.burst > 0 && limits.rate === 0) throw new CliError('--burst needs --rate', exitCode.usage)
+  const isChange = flags.clear === true || Object.keys(changes).length > 0
+  if (isChange) await client.setLimits(name, limits)
+  if (flags.json === true) return printJson({ tube: name, ...limits })
+  const text = limitsAsText(limits)
+  printLine(text === '' ? `tube ${name} has no limits` : `tube ${name} is limited to: ${text}`)
+  const hold = isChange || tube === undefined ? undefined : holdAsText(tube)
+  if (hold !== undefined) printLine(`its ready jobs wait because ${hold}`)
+}
+
+const changesOf = ({ concurrency, keyConcurrency, rate, burst, attempts }: JobsFlags): Partial<TubeLimits> => ({
+  ...concurrency !== undefined && { concurrency: parseLimit('--concurrency', concurrency) },
+  ...keyConcurrency !== undefined && { keyConcurrency: parseLimit('--key-concurrency', keyConcurrency) },
+  // The burst of the previous rate would not suit a new one.
+  ...rate !== undefined && { ...parseRate(rate), burst: 0 },
+  ...burst !== undefined && { burst: parseLimit('--burst', burst) },
+  ...attempts !== undefined && { attemptsMax: parseLimit('--attempts', attempts) }
+})
+
+function parseLimit (flag: string, text: string): number {
+  return /^\d{1,10}$/.test(text) && Number(text) <= jobBounds.limitMax
+    ? Number(text)
+    : reject(flag, text, `a whole number up to ${jobBounds.limitMax}, or 0 for no limit`)
+}
+
+function parseRate (text: string): Pick<TubeLimits, 'rate' | 'perMs'> {
+  if (text === '0') return { rate: 0, perMs: 0 }
+  const [, count, period] = /^([1-9]\d*)\/(.+)$/.exec(text) ?? []
+  const perMs = period === undefined ? 0 : parseSpan('--rate', /^[a-z]+$/.test(period) ? `1${period}` : period)
+  return perMs >= 1 && perMs <= jobBounds.ratePeriodMsMax
+    ? { rate: parseLimit('--rate', count!), perMs }
+    : reject('--rate', text, 'jobs per period of up to a minute, such as 100/1s or 30/1m; or 0 for no limit')
+}

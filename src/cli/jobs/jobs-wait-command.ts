@@ -1,0 +1,80 @@
+/** `jobs wait` waits until jobs have ended, and prints their results. */
+import { setMaxListeners } from 'node:events'
+import { JobClient } from '../../client/jobs/job-client.ts'
+import type { JobStatus } from '../../client/jobs/job-status.ts'
+import { startTimer } from '../../client/timers.ts'
+import type { Session } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { printJson, printNote } from '../terminal/output.ts'
+import { StopSignal } from '../terminal/stop-signal.ts'
+import { type JobsFlags, parseJobIds, parseJobSpan } from './job-arguments.ts'
+import { bodyAsText, statusAsJson } from './jobs-view.ts'
+
+const reasonsMax = 10
+const newline = Buffer.from('\n')
+const exitCodes = {
+  done: exitCode.ok,
+  pending: exitCode.timedOut,
+  unknown: exitCode.notFound,
+  buried: exitCode.rejected,
+  failed: exitCode.rejected,
+  cancelled: exitCode.rejected
+} as const
+
+/** @throws CliError  a job is not done; the first such job gives the exit code */
+export async function waitForJobs ({ cluster }: Session, flags: JobsFlags, names: readonly string[]): Promise<void> {
+  const ids = parseJobIds(names)
+  const waitMs = flags.waitTimeout === undefined ? Infinity : parseJobSpan('--wait-timeout', flags.waitTimeout)
+  const client = new JobClient(cluster)
+  const settled = waitMs === 0 ? [] : await settle(client, ids, waitMs)
+  const open = ids.filter((_id, index) => settled[index] === undefined)
+  const read = (await client.statuses(open)).values()
+  const jobs = ids.map((_id, index) => settled[index] ?? read.next().value!)
+
+  if (flags.json === true) printJson(jobs.map(statusAsJson))
+  else {
+    for (const { id, verdict, result, resultDropped } of jobs) {
+      // With several jobs, an empty line keeps each result at the place of its id.
+      if (result !== undefined || jobs.length > 1) process.stdout.write(Buffer.concat([result ?? Buffer.of(), newline]))
+      if (verdict === 'done' && resultDropped) printNote(`job ${id} is done, but its result could not be stored`)
+    }
+  }
+  const left = jobs.filter(({ verdict }) => verdict !== 'done')
+  if (left.length === 0) return
+  const reasons = left.slice(0, reasonsMax).map(whyNotDone).join('; ')
+  throw new CliError(left.length > reasonsMax ? `${reasons}; …` : reasons, exitCodes[left[0]!.verdict])
+}
+
+/** Returns undefined for each job that is still pending after `waitMs`. */
+async function settle (client: JobClient, ids: readonly number[], waitMs: number): Promise<Array<JobStatus | undefined>> {
+  const stop = new StopSignal()
+  const timeout = new AbortController()
+  const cancel = startTimer(waitMs, () => timeout.abort())
+  const signal = AbortSignal.any([stop.signal, timeout.signal])
+  setMaxListeners(0, signal)
+  try {
+    const settled = await Promise.all(ids.map(id => client.wait(id, signal)))
+    if (stop.code !== undefined) throw new CliError('stopped', stop.code)
+    return settled
+  } finally {
+    cancel()
+    stop.release()
+  }
+}
+
+function whyNotDone ({ id, state, verdict, progress, lastError }: JobStatus): string {
+  const cause = lastError === undefined ? '' : ` (${lastError})`
+  switch (verdict) {
+    case 'unknown':
+      return `there is no job ${id}: it never existed, was put without --keep, or its result has expired`
+    case 'cancelled':
+      return `job ${id} was cancelled`
+    case 'failed':
+      return `job ${id} ${state === 'done' ? 'has failed' : 'waits for a buried descendant'}${cause}`
+    case 'buried':
+      return `job ${id} is buried${cause}`
+    case 'pending':
+    case 'done':
+      return `job ${id} is still ${state}${progress === undefined ? '' : `, with the progress ${bodyAsText(progress)}`}`
+  }
+}
