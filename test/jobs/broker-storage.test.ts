@@ -1,7 +1,6 @@
 /** Jobs in a broker that runs in this process: so its time can be moved. */
 import t, { type Test } from 'tap'
 import type { HostPort } from '../../src/base/address.ts'
-import { type Clock, systemClock } from '../../src/base/clock.ts'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import { clusterAt } from '../../src/client/cluster/cluster-options.ts'
 import { Cluster } from '../../src/client/cluster/cluster.ts'
@@ -13,43 +12,13 @@ import { Task } from '../../src/jobs/task.ts'
 import { openBroker } from '../broker/kit.ts'
 import { closedAddresses, serveJobs } from '../client/kit.ts'
 import { until } from '../until.ts'
-import { conformance, type Subject } from './conformance.ts'
+import { startBroker } from './broker-kit.ts'
+import { conformance } from './conformance.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)
 
-/** How far this process's monotonic clock was moved ahead: TTRs follow it. */
-let aheadMs = 0
-;(systemClock as { -readonly [Name in keyof Clock]: Clock[Name] }).monotonicMs = () => performance.now() + aheadMs
-
-async function start (t: Test): Promise<Subject> {
-  const broker = await openBroker(t, { clock: 'manual', connectionIdleTimeoutMs: '365d' })
-  const connect = async (): Promise<BrokerStorage> => {
-    const storage = new BrokerStorage({ brokers: broker.address })
-    t.teardown(async () => await storage.close())
-    await storage.open()
-    return storage
-  }
-  const observer = await connect()
-  const isOverdue = async (topic: string): Promise<boolean> =>
-    (await observer.first(topic, 'reserved', 1))[0]?.remainingMs === 0
-  return {
-    connect,
-    advance: async ms => {
-      aheadMs += ms
-      await broker.clock.advance(ms)
-      const topics = [...(await observer.counts()).keys()]
-      await until(
-        async () => !(await Promise.all(topics.map(isOverdue))).includes(true),
-        'reservations whose time is over have ended'
-      )
-    },
-    putBack: async () => {},
-    isPersistent: true
-  }
-}
-
-conformance(t, start, 8)
+conformance(t, startBroker, 8)
 
 async function startQueues (t: Test, count: number): Promise<{ queues: JobQueue[], broker: Broker }> {
   const broker = await openBroker(t, { clock: 'manual' })

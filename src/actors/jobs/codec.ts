@@ -1,12 +1,13 @@
 /**
- * The ring buffer encodings of the messages that put, claim and finish jobs. All other job messages are rare, and use
- * MessagePack.
+ * The ring buffer encodings of the messages that put, claim and finish jobs. The other job messages are rare or only list
+ * ids, and use MessagePack.
  */
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { MessageCodec } from '../../runtime/codec.ts'
 import { Fields, textBytes } from '../../runtime/fields.ts'
 import { hasOptions } from '../../base/domain/job-options.ts'
 import type { ClaimJobs, FinishJob, JobCaller, JobDone, JobsClaimed, JobsPut, NewJob, PutJobs } from './messages.ts'
+import { childrenListed, jobStatuses } from './status-codec.ts'
 
 /** A caller is `principal | host | listener`. It ends its message, and takes no bytes if it is absent. */
 function callerBytes (caller: JobCaller | undefined): number {
@@ -309,5 +310,7 @@ export const jobCodecs = [
   claimJobs,
   jobsClaimed,
   finishJob,
-  jobDone
+  jobDone,
+  jobStatuses,
+  childrenListed
 ] as unknown as readonly MessageCodec[]

@@ -134,13 +134,14 @@ export class Statuses {
 
   #listChildren (request: ListChildren, out: Outbox): void {
     const { parents, after, limit, correlation } = request
+    const { flows, results } = this.#options
     const rows = this.#options.rows()
     const page = new StatusPage()
     const counts: number[] = []
     let hasMore = false
     for (let index = 0; index < parents.length && !hasMore; index++) {
       const row = this.find(request, parents[index]!)
-      const children = row === -1 ? [] : this.#options.flows().children(row)
+      const children = row === -1 ? [] : flows().children(row).filter(child => !results.isExpired(child))
       const ids = children.map(child => rows.id(child)).filter(id => index > 0 || id > after).sort((a, b) => a - b)
       let count = 0
       while (count < ids.length && page.jobs.length < limit && !page.isFull) this.#add(request, ids[count++]!, page)

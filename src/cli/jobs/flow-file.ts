@@ -18,7 +18,9 @@ export function parseFlow (bytes: Uint8Array): NewJob[] {
     throw errorOf(`the flow is not JSON: ${(error as Error).message}`)
   }
   const { onChildFailure = 'fail', ...root } = objectAt(tree, '')
-  if (onChildFailure !== 'fail' && onChildFailure !== 'run') reject('onChildFailure', String(onChildFailure), 'fail, run')
+  if (onChildFailure !== 'fail' && onChildFailure !== 'run') {
+    reject('onChildFailure', String(onChildFailure), 'fail, run')
+  }
   return flattenFlow(root, onChildFailure, { read: readJob, errorOf })
 }
 
@@ -33,7 +35,9 @@ function readJob (node: unknown, path: string): FlowNode {
   for (const [name, value] of Object.entries(options)) {
     if (name === 'onChildFailure') throw errorOf(`${path}${name}: only the root sets the policy of a flow`)
     if (!fields.includes(name)) throw errorOf(`${path}${name} is not a field of a job${suggestion(name, fields)}`)
-    if (typeof value !== 'string' && typeof value !== 'number') throw errorOf(`${path}${name} must be a text or a number`)
+    if (typeof value !== 'string' && typeof value !== 'number') {
+      throw errorOf(`${path}${name} must be a text or a number`)
+    }
     flags[name] = String(value)
   }
   if (typeof tube !== 'string') throw errorOf(`${path}tube must be the name of a tube`)

@@ -5,8 +5,26 @@ import { suggestion } from '../../base/text/nearest.ts'
 import { JobClient, type JobState, type SeenJob, type TubeCounts } from '../../client/jobs/job-client.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { checkTubes, isJobId, type JobsFlags, parseJobIds, parseJobSpan, parseReport, parseToken } from './job-arguments.ts'
-import { childrenAsText, jobAsText, jobsAsText, keysAsText, pauseAsText, seenAsJson, statusAsJson, tubeAsJson, tubesAsText } from './jobs-view.ts'
+import {
+  checkTubes,
+  isJobId,
+  type JobsFlags,
+  parseJobIds,
+  parseJobSpan,
+  parseReport,
+  parseToken
+} from './job-arguments.ts'
+import {
+  childrenAsText,
+  jobAsText,
+  jobsAsText,
+  keysAsText,
+  pauseAsText,
+  seenAsJson,
+  statusAsJson,
+  tubeAsJson,
+  tubesAsText
+} from './jobs-view.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
@@ -85,7 +103,9 @@ async function peekJob (client: JobClient, id: number, count: number, json: bool
     for (const line of jobAsText(job, systemClock.wallMs())) printLine(line)
     if (children.length > 0) console.log(childrenAsText(children))
   }
-  if (job.children > children.length) printNote(`it has ${job.children - children.length} more children; see them with --count N`)
+  if (job.children > children.length) {
+    printNote(`it has ${job.children - children.length} more children; see them with --count N`)
+  }
 }
 
 export async function kickJobs (session: Session, flags: JobsFlags, names: readonly string[]): Promise<void> {
@@ -143,7 +163,9 @@ export async function finishJobs (
   const client = new JobClient(cluster)
   const responses: Array<{ readonly isDone: boolean }> = []
   for (let at = 0; at < ids.length; at += batchJobsMax) {
-    responses.push(...await client.finish(ids.slice(at, at + batchJobsMax).map(id => ({ id, token, to, delayMs, ...report }))))
+    responses.push(
+      ...await client.finish(ids.slice(at, at + batchJobsMax).map(id => ({ id, token, to, delayMs, ...report })))
+    )
   }
   const done = ids.filter((_id, i) => responses[i]!.isDone)
   const left = ids.filter((_id, i) => !responses[i]!.isDone)

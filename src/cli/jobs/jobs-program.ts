@@ -56,7 +56,10 @@ export function addJobsCommands (program: Command): void {
     async (session, flags, ids) => await (await import('./jobs-wait-command.ts')).waitForJobs(session, flags, ids)
   )
     .option('--wait-timeout <duration>', 'longest wait; 0: do not wait (default: no limit)')
-    .addHelpText('after', '\nOnly a job that was put with --keep has a result. The command fails unless all jobs are done.')
+    .addHelpText(
+      'after',
+      '\nOnly a job that was put with --keep has a result. The command fails unless all jobs are done.'
+    )
   add(
     'reserve <tubes...>',
     'reserve the next job, print its body and delete it',
@@ -83,14 +86,20 @@ export function addJobsCommands (program: Command): void {
     ['stats', 'stats emails --json'],
     async (session, flags, [tube]) => await (await commands()).countJobs(session, flags, tube)
   )
-    .addHelpText('after', '\nWaiting counts the workers that wait for a job of the tube. Blocked jobs wait for their children, failed ones ' +
- 'for a buried descendant, and done ones are kept for their results.')
+    .addHelpText(
+      'after',
+      '\nWaiting counts the workers that wait for a job of the tube. Blocked jobs wait for their children, failed ones ' +
+        'for a buried descendant, and done ones are kept for their results.'
+    )
   add('peek <job-or-tube>', 'show a job by its id, or the next jobs of a tube, without reserving them', [
     'peek 17',
     'peek emails',
     'peek emails --state buried --count 100'
   ], async (session, flags, [name]) => await (await commands()).peekJobs(session, flags, name!))
-    .option('--state <state>', 'only jobs of the tube that are ready, delayed, reserved, buried, blocked, failed or done')
+    .option(
+      '--state <state>',
+      'only jobs of the tube that are ready, delayed, reserved, buried, blocked, failed or done'
+    )
     .option('--count <n>', 'maximum number of jobs per state or of children, up to 1000 (default: 20)')
   add('kick <tubes...>', 'make the buried jobs of tubes ready again', [
     'kick emails',
@@ -108,7 +117,10 @@ export function addJobsCommands (program: Command): void {
     )
   )
     .option(...resultOption)
-    .addHelpText('after', '\nWithout --token, deleting a job of a flow cancels it, and with it the jobs that depend on it.')
+    .addHelpText(
+      'after',
+      '\nWithout --token, deleting a job of a flow cancels it, and with it the jobs that depend on it.'
+    )
   byWorker(
     add(
       'bury <ids...>',

@@ -77,7 +77,11 @@ export const childrenAsText = (children: readonly JobStatus[]): string => tableO
   { title: 'child', cell: job => job.id },
   { title: 'tube', cell: job => job.tube },
   { title: 'state', cell: job => job.state === 'done' ? job.verdict : job.state },
-  { title: 'result', cell: job => job.resultDropped ? '(dropped)' : job.result ? bodyAsText(job.result) : '', isRare: true },
+  {
+    title: 'result',
+    cell: job => job.resultDropped ? '(dropped)' : job.result ? bodyAsText(job.result) : '',
+    isRare: true
+  },
   { title: 'last error', cell: job => beginningOf(job.lastError ?? ''), isRare: true }
 ])
 
@@ -96,10 +100,12 @@ export function jobAsText (job: SeenJob, nowMs: number): string[] {
     ...parent === 0 ? [] : [`parent ${parent}`],
     job.resultDropped ? 'result dropped' : `${job.state === 'done' ? 'result ' : ''}${formatBytes(body.length)}`
   ]
-  return [facts.join('  '),
+  return [
+    facts.join('  '),
     ...lastError === '' ? [] : [`last error: ${lastError}`],
     ...progress === null ? [] : [`progress: ${bodyAsText(progress)}`],
-    ...isUtf8(body) ? linesOf(body) : ['  (no text; see it with --json)']]
+    ...isUtf8(body) ? linesOf(body) : ['  (no text; see it with --json)']
+  ]
 }
 
 const linesOf = (body: Uint8Array): string[] =>
@@ -113,7 +119,9 @@ function stateAsText ({ state, remainingMs, outcome, unfinishedChildren, childre
     case 'blocked':
       return `blocked by ${unfinishedChildren} of ${children === 1 ? '1 child' : `${children} children`}`
     case 'done':
-      return `${outcome === 'completed' ? 'done' : outcome}${remainingMs > 0 ? `, kept for ${spanAsText(remainingMs)}` : ''}`
+      return `${outcome === 'completed' ? 'done' : outcome}${
+        remainingMs > 0 ? `, kept for ${spanAsText(remainingMs)}` : ''
+      }`
     case 'failed':
       return 'failed by a buried descendant'
     case 'ready':
@@ -125,7 +133,8 @@ function stateAsText ({ state, remainingMs, outcome, unfinishedChildren, childre
 /** The age is clamped to 0, because the clocks of the broker and of this machine may differ. */
 const ageAsText = ({ createdMs }: SeenJob, nowMs: number): string => spanAsText(Math.max(0, nowMs - createdMs))
 
-export const bodyAsText = (body: Uint8Array): string => isUtf8(body) ? beginningOf(bufferOf(body).toString()) : '(no text)'
+export const bodyAsText = (body: Uint8Array): string =>
+  isUtf8(body) ? beginningOf(bufferOf(body).toString()) : '(no text)'
 
 function beginningOf (text: string): string {
   const beginning = bodyBeginning.exec(text)![0]

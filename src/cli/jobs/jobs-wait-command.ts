@@ -46,7 +46,11 @@ export async function waitForJobs ({ cluster }: Session, flags: JobsFlags, names
 }
 
 /** Returns undefined for each job that is still pending after `waitMs`. */
-async function settle (client: JobClient, ids: readonly number[], waitMs: number): Promise<Array<JobStatus | undefined>> {
+async function settle (
+  client: JobClient,
+  ids: readonly number[],
+  waitMs: number
+): Promise<Array<JobStatus | undefined>> {
   const stop = new StopSignal()
   const timeout = new AbortController()
   const cancel = startTimer(waitMs, () => timeout.abort())

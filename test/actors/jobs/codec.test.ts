@@ -1,11 +1,20 @@
 /** Hot messages about jobs come out of a ring, which is shared memory, as they went in. */
 import t from 'tap'
 import { jobCodecs } from '../../../src/actors/jobs/codec.ts'
-import type { ClaimJobs, FinishJob, JobDone, JobsClaimed, JobsPut, PutJobs } from '../../../src/actors/jobs/messages.ts'
+import type {
+  ChildrenListed,
+  JobStatuses,
+  ClaimJobs,
+  FinishJob,
+  JobDone,
+  JobsClaimed,
+  JobsPut,
+  PutJobs
+} from '../../../src/actors/jobs/messages.ts'
 import type { ActorId } from '../../../src/base/domain/ids.ts'
 import { memoryOf } from '../../../src/runtime/ring.ts'
 
-type Hot = PutJobs | JobsPut | ClaimJobs | JobsClaimed | FinishJob | JobDone
+type Hot = PutJobs | JobsPut | ClaimJobs | JobsClaimed | FinishJob | JobDone | JobStatuses | ChildrenListed
 
 const requested = { replyTo: 7 as ActorId, correlation: 0xfffffffe }
 const responded = { correlation: 0xfffffffe, errorCode: -1 }
@@ -15,7 +24,30 @@ const job = { tube: 'Grüße €', priority: 2 ** 32 - 1, ttrMs: 2 ** 32 - 1 }
 
 const callers = [undefined, { principal: 'User:Zoë', host: '::1', listener: 'default' }]
 
+const absent = {
+  outcome: undefined,
+  result: undefined,
+  resultDropped: false,
+  progress: undefined,
+  lastError: undefined
+}
+const statuses: JobStatuses['jobs'] = [
+  { ...absent, id: 1, state: 'unknown', tube: '' },
+  { ...absent, id: 2, state: 'reserved', tube: job.tube, progress: Uint8Array.of(1), lastError: 'größer' },
+  {
+    ...absent,
+    id: Number.MAX_SAFE_INTEGER,
+    state: 'done',
+    tube: 'a',
+    outcome: 'completed',
+    result: Uint8Array.of(2, 3)
+  },
+  { ...absent, id: 4, state: 'done', tube: 'a', outcome: 'cancelled', resultDropped: true }
+]
+
 const messages: readonly Hot[] = [
+  { kind: 'job-statuses', ...responded, jobs: statuses, hasMore: true },
+  { kind: 'children-listed', ...responded, jobs: statuses, counts: [3, 0, 1], hasMore: false },
   { kind: 'put-jobs', ...requested, jobs: [] },
   {
     kind: 'put-jobs',

@@ -211,7 +211,10 @@ t.test('wrong words are explained', async t => {
     [['put', 'x', '--file', 'nowhere'], /cannot read nowhere/, 1],
     [['reserve', 'x', '--then', 'forget'], /--then: "forget" is not allowed; allowed: delete, bury, release, keep/],
     [['reserve', 'x', '--then', 'release', '--count', '2'], /the same job would come again/],
-    [['peek', 'x', '--state', 'lost'], /--state: "lost" is not allowed; allowed: ready, delayed, reserved or buried/],
+    [
+      ['peek', 'x', '--state', 'lost'],
+      /--state: "lost" is not allowed; allowed: ready, delayed, reserved, buried, blocked/
+    ],
     [['delete', 'x'], /"x" is not a job id like 17/],
     [['release', '17'], /this needs the token of the reservation; use --token TOKEN/],
     [['touch', '17', '--token', 'x'], /--token: "x" is not allowed/],
@@ -230,4 +233,62 @@ t.test('text of users stays text', async t => {
   t.match(await run('stats'), { stdout: /│ a\\u\{a\}b +│/ })
   t.match(await run('peek', id), { stdout: /tube a\\u\{a\}b .*\n {2}\\u\{1b\}\[31m\n$/ })
   t.match(await run('peek', 'a\nb'), { stdout: /│ \\u\{1b\}\[31m │/ })
+})
+
+t.test('a script puts a flow, works on it and waits for its result', async t => {
+  const children = [{ tube: 'resize', body: 'cat', key: 'anna' }]
+  const flow = JSON.stringify({ tube: 'zip', body: { album: 7 }, keep: '1h', children })
+  const folder = t.testdir({
+    'windows.json': Buffer.from(`\uFEFF${flow}\r\n`, 'utf16le'),
+    'misspelt.json': JSON.stringify({ tube: 'unput', children: [{ tube: 'unput', prority: 1 }] }),
+    'long.json': JSON.stringify({ tube: 'unput', children: [{ tube: 'unput', keep: '8d' }] })
+  })
+  t.match(await run('put-flow', `${folder}/misspelt.json`), {
+    code: 2,
+    stderr: /children\[0\]\.prority .* mean priority/
+  })
+  t.match(await run('put-flow', `${folder}/long.json`), { code: 2, stderr: /children\[0\]\.keep: "8d" .* to 7d/ })
+  t.match(await run('stats', 'unput'), { code: 4 })
+  const id = (await run('put-flow', `${folder}/windows.json`)).stdout.trim()
+  t.match((await run('stats', 'zip')).stdout, /│ buried │ blocked │ waiting │/)
+  t.match(await run('wait', id, '--wait-timeout', '1ms'), { code: 6, stderr: `ringmq: job ${id} is still blocked\n` })
+
+  await run('reserve', 'resize', '--then', 'bury', '--error', 'too\ndark')
+  t.match(await run('wait', id), { code: 7, stderr: /waits for a buried descendant \(too.+dark\)/ })
+  t.match((await run('peek', 'resize')).stdout, /│ buried .* anna .* cat +│ too\\u{a}dark │/)
+  await run('kick', 'resize')
+  const child = JSON.parse((await run('reserve', 'resize', '--then', 'keep', '--json')).stdout)
+  const reservation = [String(child.id), '--token', String(child.token)]
+  await run('touch', ...reservation, '--progress', '50 %')
+  t.match(
+    (await run('peek', String(child.id))).stdout,
+    /parent \d+ .*\nlast error: too.+dark\nprogress: 50 %\n {2}cat\n$/
+  )
+  t.match(await run('delete', String(child.id), '--result', 'x'), { code: 2, stderr: /needs the token/ })
+  await run('delete', ...reservation, '--result', 'small cat')
+  t.match((await run('peek', id)).stdout, /│ resize │ done +│ small cat │/)
+
+  t.match(await run('reserve', 'zip', '--result', 'album.zip'), { stdout: '{"album":7}\n' })
+  t.same(await run('wait', id), { code: 0, stdout: 'album.zip\n', stderr: '' })
+  t.match(JSON.parse((await run('peek', id, '--json')).stdout), { state: 'done', result: 'album.zip' })
+  t.match(await run('delete', id), { code: 7, stderr: /has already completed/ })
+  t.match(await run('wait', id, '99999'), { code: 4, stdout: 'album.zip\n\n', stderr: /no job 99999: .* --keep/ })
+})
+
+t.test('limits are changed one by one, and stats names the one that holds jobs back', async t => {
+  await run('limit', 'mail', '--rate', '100/s', '--key-concurrency', '1')
+  t.match(await run('limit', 'mail', '--attempts', '3'), {
+    stdout: 'tube mail is limited to: key concurrency 1, rate 100/1s, attempts 3\n'
+  })
+  t.match(await run('limit', 'mail', '--rate', '5/1h'), { code: 2, stderr: /up to a minute/ })
+  t.match(await run('limit', 'mail', '--rate', '0', '--burst', '5'), { code: 2, stderr: /--burst needs --rate/ })
+  await run('limit', 'mail', '--rate', '0')
+  for (const body of ['a', 'b']) await put('mail', body, '--key', 'anna')
+  await run('reserve', 'mail', '--then', 'keep')
+  t.match(
+    (await run('stats', 'mail')).stdout,
+    /│ key concurrency 1, attempts 3 │ key concurrency │[^]*│ anna │ 1 +│ 1 +│/
+  )
+  t.match(await run('limit', 'mail', '--clear'), { stdout: 'tube mail has no limits\n' })
+  t.match(await counts('mail'), { limits: null, heldBy: null })
 })

@@ -297,6 +297,53 @@ t.test('a job tells what went wrong, and survives a worker that leaves', async t
   t.match((await ok('GET /tubes/left/jobs')).items, [{ state: 'ready', attempts: 0, body: { text: 'kept' } }])
 })
 
+t.test('a flow runs within limits, and its results are read', async t => {
+  await ok('PUT /tubes/resize/limits', { keyConcurrency: 1 })
+  const children = ['cat', 'dog'].map(body => ({ tube: 'resize', body, key: 'anna' }))
+  const flow = { tube: 'zip', body: { json: { album: 7 } }, keep: '1h', ownId: 'album-7', children }
+  const { id } = await ok('POST /flows', flow)
+  t.same(await ok('POST /flows', flow), { id, isNew: false })
+  t.match(
+    (await api('POST /flows', { tube: 'zip', children: [{ tube: 'a', children: [{ tube: 'b', ttr: 'x' }] }] })).json,
+    {
+      status: 400,
+      detail: /^children\[0\]\.children\[0\]\.ttr: expected a duration/
+    }
+  )
+  t.has(await ok(`GET /jobs/${id}`), { state: 'blocked', children: 2, unfinishedChildren: 2, onChildFailure: 'fail' })
+  const waiting = ok(`GET /jobs/${id}/status?wait=60s`)
+  const reserve = async (tube: string): Promise<any> =>
+    (await ok(`POST /tubes/${tube}/reserve?limit=9&wait=30s`)).items[0]
+
+  const cat = await reserve('resize')
+  t.has(cat, { key: 'anna', keepsResult: true })
+  t.has(await ok('GET /tubes/resize'), { ready: 1, limits: { keyConcurrency: 1 }, heldBy: 'keyConcurrency', keys: 1 })
+  await ok(`PUT /jobs/${cat.id}/progress?token=${cat.token}`, 'half')
+  t.has(await ok(`GET /jobs/${cat.id}/status?wait=1ms`), { verdict: 'pending', progress: { text: 'half' } })
+  t.equal((await api(`PUT /jobs/${cat.id}/result?token=${cat.token}`, 'x'.repeat(65_537))).status, 413)
+  await ok(`PUT /jobs/${cat.id}/result?token=${cat.token}`, 'small cat')
+
+  const dog = await reserve('resize')
+  await ok(`POST /jobs/${dog.id}/bury?token=${dog.token}&error=blurred`)
+  t.has(await waiting, { verdict: 'failed', lastError: 'blurred' })
+  t.same(codes((await ok('GET /tubes/zip/jobs')).items[0]), ['child-buried'])
+  const page = await ok(`GET /jobs/${id}/children?limit=1`)
+  t.has(page.items, [{ id: cat.id, verdict: 'done', result: { text: 'small cat' } }])
+  t.has(await ok(`GET /jobs/${id}/children?cursor=${page.cursor}`), { items: [{ state: 'buried' }], cursor: null })
+
+  await ok(`POST /jobs/${dog.id}/kick`)
+  await ok(`POST /jobs/${dog.id}/finish?token=${(await reserve('resize')).token}`)
+  await ok(`PUT /jobs/${id}/result?token=${(await reserve('zip')).token}`, 'album.zip')
+  t.has((await ok('GET /tubes/zip/jobs?state=done')).items, [{
+    id,
+    outcome: 'completed',
+    result: { text: 'album.zip' }
+  }])
+  t.equal((await api(`GET /jobs/${id}/result`)).text, 'album.zip')
+  t.equal((await api('GET /jobs/99999/status?wait=60s')).status, 404)
+  await ok('PUT /tubes/resize/limits', {})
+})
+
 t.test('dead letters are grouped by error, and redriven by group', async t => {
   const letters = client.deadLetters({ topic: 'live', group: 'a/b', retry: { maxRetries: 0 } })
   const errors = ['order 17 is unknown', 'order 4711 is unknown', 'order 5 is unknown', 'HTTP 503 <b>']

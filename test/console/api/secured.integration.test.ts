@@ -32,6 +32,7 @@ t.test('a user gets what the ACLs allow, and learns which right is missing', asy
     'DELETE /topics/orders': 'Delete Topic orders',
     'GET /groups/g': 'Describe Group g',
     'POST /tubes/mail/jobs': 'Write Topic :tube:mail',
+    'PUT /tubes/mail/limits': 'Alter Topic :tube:mail',
     'GET /brokers': 'Describe Cluster kafka-cluster',
     'GET /users': 'Describe Cluster kafka-cluster'
   }

@@ -1,0 +1,128 @@
+/** Results, flows and limits through brokers: the conformance tests, and what only the brokers have. */
+import net from 'node:net'
+import t from 'tap'
+import { BrokerStorage } from '../../src/jobs/broker-storage.ts'
+import type { NewFlowJob } from '../../src/jobs/storage-features.ts'
+import { Brokers } from '../broker/brokers.ts'
+import { openBroker } from '../broker/kit.ts'
+import { serveJobs } from '../client/kit.ts'
+import { LineClient } from '../net/beanstalk/line-client.ts'
+import { freePort } from '../ports.ts'
+import { until } from '../until.ts'
+import { openStorage, startBroker } from './broker-kit.ts'
+import { allFeatures, featureConformance } from './features/conformance.ts'
+import { deleted, end, hourMs, resultOf, take } from './features/kit.ts'
+import { newJob } from './kit.ts'
+
+// A busy machine is no failure.
+t.setTimeout(600_000)
+
+featureConformance(t, startBroker, allFeatures)
+
+const forEver = (): AbortSignal => new AbortController().signal
+const kept = newJob('a', { keepMs: hourMs, ttrMs: hourMs })
+const flowOf = (children: number): NewFlowJob[] => [
+  ...Array.from({ length: children }, () => ({ ...newJob('child'), parent: children })),
+  newJob('parent', { keepMs: hourMs })
+]
+
+t.test('many waits share one connection, and hold up no other call', async t => {
+  const broker = await openBroker(t)
+  const storage = await openStorage(t, broker.address)
+  // One request takes 10,000 ids.
+  const ids = [...await storage.put(Array(10_000).fill(kept)), ...await storage.put([newJob('b', { keepMs: hourMs })])]
+  const waits = ids.map(id => storage.status(id, forEver()))
+  const leaving = new AbortController()
+  const left = storage.status(1, leaving.signal)
+  await end(storage, (await take(storage, 'b'))[0], resultOf('last'))
+  t.strictSame(await waits.at(-1), { state: 'done', result: Buffer.from('last') })
+  t.match(await (await fetch(`http://${broker.address}/metrics`)).text(), /^ringmq_connections\S* [2-4]$/m)
+
+  leaving.abort()
+  t.strictSame(await left, { state: 'pending' })
+  t.strictSame(await storage.status(99_999, forEver()), { state: 'unknown' }, 'an id joins a wait that is in flight')
+  const jobs = await take(storage, 'a', 100)
+  await Promise.all(jobs.map(job => end(storage, job, resultOf(`of ${job.id}`))))
+  const results = (await Promise.all(waits.slice(0, 100))).map(({ result }) => String(result))
+  t.same(results, ids.slice(0, 100).map(id => `of ${id}`))
+
+  const closed = Promise.allSettled(waits.slice(100, -1))
+  await storage.close()
+  t.ok((await closed).every(wait => wait.status === 'rejected' && wait.reason.code === 'CLOSED'))
+})
+
+t.test('results that exceed one response all arrive', async t => {
+  const storage = await openStorage(t, (await openBroker(t)).address)
+  const parents = [await storage.putFlow(flowOf(20), 'fail'), await storage.putFlow(flowOf(20), 'fail')]
+  const jobs = await take(storage, 'child', 40)
+  await Promise.all(jobs.map(job => end(storage, job, { to: 'deleted', result: Buffer.alloc(65_536, job.id) })))
+  const ids = jobs.map(({ id }) => id)
+  const marks = (statuses: Array<{ result?: Buffer | undefined }>) => statuses.map(({ result }) => result?.[65_535])
+  const children = await Promise.all([parents[0]!, 99_999, parents[1]!].map(id => storage.children(id)))
+  t.same(children.map(marks), [ids.slice(0, 20), [], ids.slice(20)])
+  t.same(marks(await Promise.all(ids.map(id => storage.status(id)))), ids)
+  t.same(marks(await Promise.all(ids.map(id => storage.status(id, forEver())))), ids)
+})
+
+t.test('waits and progress outlast a change of the leader', async t => {
+  const brokers = await Brokers.three(t, { logFlush: 'os' })
+  const storage = await openStorage(t, [...brokers.running.values()].map(({ address }) => address))
+  const [id] = await storage.put([kept]) as [number]
+  const [job] = await take(storage, 'a')
+  const waiting = storage.status(id, forEver())
+  await storage.extend(job!, job!.token, Buffer.from('half'))
+  // One of the three leads the queue.
+  for (let index = 0; (await storage.status(id)).progress !== undefined; index++) {
+    await brokers.stop(index)
+    await brokers.start(index)
+    await brokers.live()
+  }
+  await storage.extend(job!, job!.token)
+  t.strictSame(await storage.status(id), { state: 'pending', progress: Buffer.from('half') })
+  await end(storage, job, resultOf('all'))
+  t.strictSame(await waiting, { state: 'done', result: Buffer.from('all') })
+})
+
+t.test('beanstalkd clients see a blocked job as delayed and no done job, and a late delete completes', async t => {
+  const jobsPort = await freePort()
+  const broker = await openBroker(t, { jobsPort })
+  const storage = await openStorage(t, broker.address)
+  const client = new LineClient(net.connect(jobsPort, '127.0.0.1'))
+  t.teardown(() => client.socket.destroy())
+  const parent = await storage.putFlow([{ ...newJob('child', { ttrMs: 1 }), parent: 1 }, newJob('parent')], 'fail')
+  const child = parent - 1
+  t.match(await client.ask(`stats-job ${parent}`), /^state: delayed$/m)
+  t.match(await client.ask('stats-tube parent'), /^current-jobs-ready: 0\n.*\ncurrent-jobs-delayed: 1$/m)
+  for (const command of ['reserve-job', 'kick-job']) t.match(await client.ask(`${command} ${parent}`), /^NOT_FOUND/)
+
+  t.match(await client.ask(`reserve-job ${child}`), /^RESERVED/)
+  await until(async () => (await storage.find(child))?.state === 'ready', 'the time to run has expired')
+  t.match(await client.ask(`delete ${child}`), /^DELETED/)
+  t.match(await storage.children(parent), [{ id: child, state: 'done' }])
+  for (const command of ['peek', 'stats-job', 'delete']) t.match(await client.ask(`${command} ${child}`), /^NOT_FOUND/)
+  t.match(await client.ask(`stats-job ${parent}`), /^state: ready$/m)
+})
+
+t.test('older brokers are sent nothing that they would ignore, and other calls go on', async t => {
+  const requested: string[] = []
+  const { host, port } = await serveJobs(t, api => {
+    requested.push(api)
+    return { errorCode: 0, ids: [1], jobs: [{ isDone: true }] }
+  })
+  const storage = new BrokerStorage({ brokers: `${host}:${port}` })
+  t.teardown(async () => await storage.close())
+  await storage.open()
+  const unsupported = { code: 'NOT_SUPPORTED', message: /need feature level 13/ }
+  await t.rejects(storage.put([kept]), unsupported)
+  await t.rejects(storage.putFlow(flowOf(1), 'fail'), unsupported)
+  await t.rejects(storage.setLimits('a', { concurrency: 1 }), unsupported)
+  await t.rejects(storage.status(1, forEver()), unsupported)
+  const job = { id: 1, topic: 'a' }
+  const [, isDone] = await Promise.all([
+    t.rejects(storage.extend(job, 'token', Buffer.from('half')), unsupported),
+    storage.finish({ id: 2, topic: 'a' }, 'token', deleted)
+  ])
+  t.equal(isDone, true, 'a finish in the same batch')
+  t.equal(await storage.extend(job, 'token'), true, 'a touch after the progress')
+  t.same(requested, ['jobTubes', 'jobFinish', 'jobFinish'])
+})
