@@ -88,6 +88,16 @@ export class Jobs {
     await cluster.run(500)
   }
 
+  /** All brokers stop cleanly and start again. */
+  async restart (): Promise<void> {
+    const { cluster } = this
+    await cluster.even()
+    for (const node of cluster.live) await node.stop()
+    for (const node of cluster.nodes.values()) node.start()
+    this.leader = await cluster.elected()
+    await cluster.run(100)
+  }
+
   async done (): Promise<void> {
     if (this.cluster.crashes.length > 0) throw new Error(this.cluster.crashes.join('\n'))
     await this.cluster.close()
