@@ -83,8 +83,11 @@ export class Jobs {
     const { cluster, leader } = this
     await cluster.even()
     leader.crash(false)
+    // The followers of an idle group expect no heartbeats, and learn of a crash only from their links.
+    cluster.tellPeers(leader.member, false)
     this.leader = await cluster.elected()
     leader.start()
+    cluster.tellPeers(leader.member, true)
     await cluster.run(500)
   }
 

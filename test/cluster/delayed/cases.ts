@@ -7,6 +7,7 @@ import { killSleeping } from './asleep.ts'
 import { raceCancels } from './cancels.ts'
 import { fillDisks } from './full-disks.ts'
 import { killLeaders } from './kills.ts'
+import { killAmongFlows } from '../flows/kills.ts'
 import { killAmongWorkers } from '../jobs/kills.ts'
 import { killLeadersOfGroups } from '../ordered/kills.ts'
 import { Stage } from './stage.ts'
@@ -16,6 +17,8 @@ export interface DelayedCase {
   readonly needs?: 'three brokers' | 'small disk'
   /** Further flags for all brokers. */
   readonly flags?: readonly string[]
+  /** The case after which the short round runs, on the same cluster. */
+  readonly follows?: string
   /** Returns what happened, in words. @throws with what is wrong */
   readonly show: (stage: Stage) => Promise<string>
 }
@@ -51,6 +54,12 @@ export const delayedCases: Readonly<Record<string, DelayedCase>> = {
     about: 'kill -9 of any broker while workers take jobs',
     needs: 'three brokers',
     show: killAmongWorkers
+  },
+  'flows-kills': {
+    about: 'kill -9 of brokers and workers while flows run',
+    needs: 'three brokers',
+    follows: 'jobs-kills',
+    show: killAmongFlows
   },
   'ordered-kills': {
     about: 'kill -9 of leaders while ordered messages are sent',

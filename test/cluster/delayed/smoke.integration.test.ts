@@ -2,4 +2,7 @@
 import { delayedCases } from './cases.ts'
 import { testBriefly } from './short-round.ts'
 
-for (const [name, case_] of Object.entries(delayedCases)) testBriefly(name, case_, 3)
+for (const [name, case_] of Object.entries(delayedCases)) {
+  const followers = Object.values(delayedCases).filter(({ follows }) => follows === name)
+  if (case_.follows === undefined) testBriefly(name, case_, 3, followers)
+}
