@@ -143,7 +143,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   ioredis: ['src/jobs/redis-connection.ts'],
   '@opentelemetry/api': ['src/client/tracing/spans.ts'],
   mysql2: ['src/jobs/mysql-connection.ts'],
-  'node:sqlite': ['src/jobs/sqlite-storage.ts'],
+  'node:sqlite': ['src/jobs/sqlite-file.ts'],
   'node:net': [
     'src/net/',
     'src/client/cluster/connection.ts',

@@ -1,6 +1,7 @@
 /**
  * The arguments of a queue's methods, and their validation. An invalid one throws a RingMQError, `INVALID_ARGUMENT`.
  */
+import { jobBounds } from '../base/domain/job-bounds.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem, sizeBytes } from '../client/arguments.ts'
 import { invalidArgument } from '../client/errors/error.ts'
 import { warnOnce } from '../client/warnings.ts'
@@ -22,7 +23,21 @@ export interface PutOptions {
    * job and returns the id of the existing one.
    */
   readonly uniqueId?: string | undefined
+  /**
+   * A fairness key of up to 200 bytes, such as a tenant. Among jobs of equal priority, the key with the fewest running
+   * jobs goes first, so one key's backlog does not hold up the others. `setLimits` can also limit each key.
+   */
+  readonly key?: string | undefined
+  /**
+   * How long the job's result is kept for `waitFor`, at most seven days. By default a completed job is forgotten at
+   * once. The `uniqueId` stays taken for as long as the result is kept.
+   */
+  readonly keep?: Duration | undefined
 }
+
+export const putOptionNames = ['priority', 'delay', 'ttr', 'uniqueId', 'key', 'keep'] as const satisfies ReadonlyArray<
+  keyof PutOptions
+>
 
 /** A job for `queue.putBatch`. */
 export interface JobToPut extends PutOptions {
@@ -40,27 +55,36 @@ const topicLengthMax = 200
 const bodyBytesMax = 16 * 1024 ** 2
 const uniqueIdBytesMax = 255
 
-export function newJob ({ topic, body, priority, delay, ttr, uniqueId }: JobToPut): NewJob {
-  if (typeof body !== 'string' && !(body instanceof Uint8Array)) {
-    throw invalidArgument('body', body, 'text or a Uint8Array; JSON.stringify makes text of an object')
-  }
-  const bytes = typeof body === 'string'
-    ? Buffer.from(body)
-    : Buffer.from(body.buffer, body.byteOffset, body.byteLength)
+export function newJob ({ topic, body, priority, delay, ttr, uniqueId, key, keep }: JobToPut): NewJob {
+  const bytes = bufferOf('body', body)
   if (bytes.length > bodyBytesMax) {
     throw invalidArgument('body', `${bytes.length} bytes`, `at most ${bodyBytesMax} bytes`)
   }
   if (typeof ttr === 'number' && ttr >= 1 && ttr < 1000) {
     warnOnce(`ttr: ${ttr} means milliseconds; write '${ttr}s' for seconds, or '${ttr}ms' if that is meant`, 'bare ttr')
   }
-  return {
+  const job = {
     topic: checkedTopic(topic),
     body: bytes,
     priority: checkedPriority(priority) ?? defaultPriority,
     delayMs: checkedDuration('delay', delay, 0) ?? 0,
     ttrMs: checkedDuration('ttr', ttr, 1) ?? defaultTtrMs,
-    uniqueId: checkedUniqueId(uniqueId)
+    uniqueId: checkedText('uniqueId', uniqueId, uniqueIdBytesMax)
   }
+  if (key === undefined && keep === undefined) return job
+  return { ...job, key: checkedText('key', key, jobBounds.keyBytesMax), keepMs: checkedKeep(keep) }
+}
+
+export function bufferOf (name: string, content: unknown): Buffer {
+  if (typeof content === 'string') return Buffer.from(content)
+  if (content instanceof Uint8Array) return Buffer.from(content.buffer, content.byteOffset, content.byteLength)
+  throw invalidArgument(name, content, 'text or a Uint8Array; JSON.stringify makes text of an object')
+}
+
+function checkedKeep (keep: Duration = 0): number | undefined {
+  const ms = durationMs(keep)
+  if (ms === undefined || ms > jobBounds.keepMsMax) throw invalidArgument('keep', keep, `${allowedDuration}, up to 7d`)
+  return ms === 0 ? undefined : ms
 }
 
 export function checkedTopic (topic: unknown): string {
@@ -68,12 +92,12 @@ export function checkedTopic (topic: unknown): string {
   throw invalidArgument('topic', topic, `a text of 1 to ${topicLengthMax} characters`)
 }
 
-function checkedUniqueId (id: unknown): string | undefined {
+function checkedText (name: string, text: unknown, bytesMax: number): string | undefined {
   if (
-    id === undefined ||
-    (typeof id === 'string' && id !== '' && id.isWellFormed() && Buffer.byteLength(id) <= uniqueIdBytesMax)
-  ) return id
-  throw invalidArgument('uniqueId', id, `a text of 1 to ${uniqueIdBytesMax} bytes`)
+    text === undefined ||
+    (typeof text === 'string' && text !== '' && text.isWellFormed() && Buffer.byteLength(text) <= bytesMax)
+  ) return text
+  throw invalidArgument(name, text, `a text of 1 to ${bytesMax} bytes`)
 }
 
 export function checkedTopics (topics: unknown): readonly string[] {

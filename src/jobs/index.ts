@@ -9,21 +9,40 @@ import { nodeProblem } from '../base/node-version.ts'
 export { RingMQError } from '../client/errors/error.ts'
 export type { RingMQErrorCode } from '../client/errors/error.ts'
 export type { Duration, Size } from '../client/arguments.ts'
+export type { Timing } from '../base/timing/timing.ts'
+export type { JobScheduleTiming, ScheduleTiming } from '../client/schedule-timing.ts'
 export { BrokerStorage } from './broker-storage.ts'
 export type { BrokerStorageOptions } from './broker-storage.ts'
 export type { JobToPut, PutOptions } from './arguments.ts'
+export type { Flow, FlowChild, Limits, ScheduledJob } from './feature-arguments.ts'
 export type { Job } from './job.ts'
 export { JobQueue } from './job-queue.ts'
-export type { JobQueueOptions, ReleaseOptions, ReserveOptions, StopOptions } from './job-queue.ts'
+export type { JobQueueOptions, ReleaseOptions, ReserveOptions, StopOptions, TouchOptions } from './job-queue.ts'
+export type { ChildStatus, JobStatus, WaitForOptions } from './job-status.ts'
 export { MemoryStorage } from './memory-storage.ts'
 export type { MemoryStorageOptions } from './memory-storage.ts'
 export { MySQLStorage } from './mysql-storage.ts'
 export type { MySQLStorageOptions } from './mysql-storage.ts'
+export { PermanentError } from './permanent-error.ts'
 export { RedisStorage } from './redis-storage.ts'
 export type { RedisStorageOptions } from './redis-storage.ts'
 export { SQLiteStorage } from './sqlite-storage.ts'
 export type { SQLiteStorageOptions } from './sqlite-storage.ts'
 export type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from './storage.ts'
+export type {
+  ChildFailurePolicy,
+  FlowStorage,
+  LimitStorage,
+  NewFlowJob,
+  NewSchedule,
+  ResultStorage,
+  ScheduleStorage,
+  SeenSchedule,
+  StatusState,
+  StoredChild,
+  StoredLimits,
+  StoredStatus
+} from './storage-features.ts'
 export { Task } from './task.ts'
 export type { Serializer, TaskOptions, TaskRun } from './task.ts'
 

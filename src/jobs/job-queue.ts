@@ -2,6 +2,7 @@
 import { type Duration, unlessAborted } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { Lifecycle } from '../client/lifecycle.ts'
+import type { JobScheduleTiming } from '../client/schedule-timing.ts'
 import {
   checkedCount,
   checkedDuration,
@@ -11,15 +12,32 @@ import {
   checkOptions,
   type JobToPut,
   newJob,
+  putOptionNames,
   type PutOptions
 } from './arguments.ts'
+import {
+  checkedContent,
+  checkedScheduleName,
+  type Flow,
+  lastErrorOf,
+  type Limits,
+  limitsOf,
+  newFlow,
+  newSchedule,
+  type ScheduledJob,
+  storedLimits
+} from './feature-arguments.ts'
 import { HeldJobs } from './held-jobs.ts'
 import type { Job } from './job.ts'
+import type { ChildStatus, JobStatus, WaitForOptions } from './job-status.ts'
 import { MemoryStorage } from './memory-storage.ts'
 import { ReleaseCounts } from './release-counts.ts'
+import { StatusWaiters } from './status-waiters.ts'
 import { giveBackMsMax, givenBack, reactMsMax, untilStopped, within } from './stopping.ts'
-import type { JobCounts, JobState, JobStorage, Outcome, SeenJob } from './storage.ts'
+import type { JobCounts, JobState, JobStorage, NewJob, Outcome, SeenJob } from './storage.ts'
 import { StorageCalls } from './storage-calls.ts'
+import type { SeenSchedule } from './storage-features.ts'
+import { checkSupport, withFeature } from './support.ts'
 import { WaitingWorkers } from './waiting-workers.ts'
 
 /** Options of `new JobQueue()`. */
@@ -47,6 +65,14 @@ export interface ReleaseOptions {
    * stop, and when a task's handler releases its job. Handlers still see such attempts in `job.attempts`.
    */
   readonly postpone?: boolean | undefined
+  /** Why the attempt has failed: a text or an Error. Its first 256 bytes become the job's `lastError`. */
+  readonly error?: unknown
+}
+
+/** Options of `queue.touch`. */
+export interface TouchOptions {
+  /** Text or bytes of up to 1 KiB, which `status` and `waitFor` show until the reservation ends. */
+  readonly progress?: string | Uint8Array | undefined
 }
 
 /** Options of `queue.stop` and `task.stop`. */
@@ -63,18 +89,21 @@ export interface QueueAccess {
   readonly draining: AbortSignal
   /** Settles only when no claim is in flight for this call, even after an abort. */
   readonly reserve: (topic: string, signal: AbortSignal) => Promise<Job | undefined>
-  readonly touch: (job: Job) => Promise<void>
+  readonly touch: (job: Job, progress: Buffer | undefined) => Promise<void>
+  /** @throws RingMQError  NOT_SUPPORTED; MESSAGE_TOO_LARGE */
+  readonly checkedProgress: (progress: string | Uint8Array) => Buffer
   readonly finish: (job: Job, outcome: Outcome) => Promise<void>
 }
 
 const accesses = new WeakMap<JobQueue, QueueAccess>()
 export const accessTo = (queue: JobQueue): QueueAccess => accesses.get(queue)!
 
-const putOptionNames = ['priority', 'delay', 'ttr', 'uniqueId'] as const satisfies ReadonlyArray<keyof PutOptions>
+const batchJobNames = ['topic', 'body', ...putOptionNames]
 const batchJobsMax = 10_000
 const reservedAtOnceMax = 1000
 const defaultStopMs = 10_000
 const states: readonly JobState[] = ['delayed', 'ready', 'reserved', 'buried']
+const deletable = [...states, 'blocked'] as const
 const deleted: Outcome = { to: 'deleted' }
 const noJobs: JobCounts = { delayed: 0, ready: 0, reserved: 0, buried: 0 }
 /** Queues cannot share a storage: stopping one queue would close the connection or file for the others. */
@@ -99,12 +128,15 @@ export class JobQueue {
   readonly #held = new HeldJobs()
   readonly #releases = new ReleaseCounts()
   readonly #workers: WaitingWorkers
+  readonly #waiters: StatusWaiters
   readonly #cutting = new AbortController()
   readonly #lifecycle = new Lifecycle({ drain: () => this.#drain(), release: () => this.#release() })
   /** Set when the stop has ended its work in flight: the storage gets no further calls. */
   #isClosed = false
   #started: Promise<void> | undefined
   #isStarted = false
+  /** Whether this queue has set limits, so that the end of any reservation may admit another job. */
+  #hasLimits = false
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: JobQueueOptions = {}) {
@@ -114,6 +146,7 @@ export class JobQueue {
       throw invalidArgument('storage', options.storage, 'a storage, such as new SQLiteStorage({ path })')
     }
     this.#workers = new WaitingWorkers(this.#storage, job => this.#held.hold(job), job => this.#releaseJob(job))
+    this.#waiters = new StatusWaiters(this.#storage)
     accesses.set(this, {
       held: this.#held,
       releases: this.#releases,
@@ -122,7 +155,8 @@ export class JobQueue {
         this.#checkOpen()
         return (await this.#workers.wait([topic], 1, { signal, awaitsClaim: true }))[0]
       },
-      touch: async job => await this.touch(job),
+      touch: async (job, progress) => await this.touch(job, { progress }),
+      checkedProgress: progress => this.#checkedProgress(progress),
       finish: async (job, outcome) => await this.#finish(job, outcome)
     })
   }
@@ -199,8 +233,26 @@ export class JobQueue {
     if (!Array.isArray(jobs) || jobs.length > batchJobsMax) {
       throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
     }
-    for (const job of jobs) checkOptions(job, ['topic', 'body', ...putOptionNames])
+    for (const job of jobs) checkOptions(job, batchJobNames)
     return jobs.length === 0 ? [] : await this.#put(jobs)
+  }
+
+  /**
+   * Puts a tree of jobs atomically. Each job runs after its children have finished, and can read their results with
+   * {@link children}. If the root's `uniqueId` is taken, nothing is put. Deleting one of the jobs by its id cancels the
+   * flow.
+   *
+   * @returns the id of the root
+   * @throws RingMQError  NOT_SUPPORTED
+   *
+   * @example
+   * const children = photos.map(body => ({ topic: 'resize', body }))
+   * const id = await queue.putFlow({ topic: 'zip', body: 'holiday', keep: '1h', children })
+   */
+  async putFlow (flow: Flow): Promise<number> {
+    const { jobs, onChildFailure } = newFlow(flow)
+    const storage = withFeature(this.#storage, 'flows')
+    return await this.#add(jobs, async () => await storage.putFlow(jobs, onChildFailure))
   }
 
   /**
@@ -238,8 +290,20 @@ export class JobQueue {
     if (typeof job !== 'number') return await this.#finish(job, deleted)
     const held = this.#held.byId(job)?.job
     await this.#call(async () => {
-      if (held === undefined || !await this.#store(held, deleted)) await this.#moveWaiting(job, states, deleted)
+      if (held === undefined || !await this.#store(held, deleted)) await this.#moveWaiting(job, deletable, deleted)
     })
+  }
+
+  /**
+   * Ends a reserved job as {@link delete} does, with a result of at most 64 KiB. The result is stored if the job was
+   * put with `keep`, or is a child in a flow.
+   *
+   * @throws RingMQError  NOT_RESERVED; MESSAGE_TOO_LARGE, and the job stays reserved
+   */
+  async complete (job: Job, result: string | Uint8Array = ''): Promise<void> {
+    const bytes = checkedContent('result', result)
+    checkJob(job)
+    await this.#finish(job, job.keepsResult === true ? { to: 'deleted', result: bytes } : deleted)
   }
 
   /**
@@ -264,27 +328,29 @@ export class JobQueue {
    * @example await queue.release(job, { delay: '1m' })
    */
   async release (job: Job, options: ReleaseOptions = {}): Promise<void> {
-    checkOptions(options, ['priority', 'delay', 'postpone'])
+    checkOptions(options, ['priority', 'delay', 'postpone', 'error'])
     checkJob(job)
     const { postpone = this.cut.aborted || this.#held.of(job)?.hasHandler === true } = options
     if (typeof postpone !== 'boolean') throw invalidArgument('postpone', postpone, 'true or false')
     const delayMs = checkedDuration('delay', options.delay, 0) ?? 0
     const priority = checkedPriority(options.priority)
     if (postpone && options.postpone === undefined) this.#releases.add(job.id)
-    await this.#finish(job, { to: 'ready', priority, delayMs, postpone })
+    await this.#finish(job, { to: 'ready', priority, delayMs, postpone, error: errorOf(options) })
   }
 
   /** Puts a reserved job aside until it is kicked. @throws RingMQError  NOT_RESERVED */
-  async bury (job: Job, options: Pick<ReleaseOptions, 'priority'> = {}): Promise<void> {
-    checkOptions(options, ['priority'])
-    await this.#finish(job, { to: 'buried', priority: checkedPriority(options.priority) })
+  async bury (job: Job, options: Pick<ReleaseOptions, 'priority' | 'error'> = {}): Promise<void> {
+    checkOptions(options, ['priority', 'error'])
+    await this.#finish(job, { to: 'buried', priority: checkedPriority(options.priority), error: errorOf(options) })
   }
 
-  /** Restarts the TTR of a reserved job. @throws RingMQError  NOT_RESERVED */
-  async touch (job: Job): Promise<void> {
+  /** Restarts the TTR of a reserved job, and may report its progress. @throws RingMQError  NOT_RESERVED */
+  async touch (job: Job, options: TouchOptions = {}): Promise<void> {
+    checkOptions(options, ['progress'])
     checkJob(job)
+    const progress = options.progress === undefined ? undefined : this.#checkedProgress(options.progress)
     const before = this.#held.of(job)
-    if (!await this.#call(async () => await this.#storage.extend(job, job.token))) throw this.#lost(job)
+    if (!await this.#call(async () => await this.#storage.extend(job, job.token, progress))) throw this.#lost(job)
     // The job may have been finished while this call waited.
     if (this.#held.of(job) === before) this.#held.hold(job)
   }
@@ -292,7 +358,6 @@ export class JobQueue {
   /** Makes one buried or delayed job ready, by its id. @throws RingMQError  NOT_FOUND */
   async kick (id: number): Promise<void> {
     await this.#call(async () => await this.#moveWaiting(id, ['buried', 'delayed'], { to: 'ready', delayMs: 0 }))
-    this.#workers.wake()
   }
 
   /** Makes up to `count` buried jobs of a topic ready, oldest first. @returns the number of kicked jobs */
@@ -364,14 +429,104 @@ export class JobQueue {
     })
   }
 
-  async #put (jobs: readonly JobToPut[]): Promise<number[]> {
-    const checked = jobs.map(newJob)
-    const ids = await this.#call(
-      async () => await this.#storage.put(checked),
-      checked.reduce((sum, job) => sum + job.body.length, 0)
-    )
+  /**
+   * Returns what has become of a job. A completed job is `unknown` unless it was put with `keep`.
+   *
+   * @throws RingMQError  NOT_SUPPORTED
+   */
+  async status (id: number): Promise<JobStatus> {
+    checkedCount('id', id, Number.MAX_SAFE_INTEGER)
+    return await this.#call(async () => await withFeature(this.#storage, 'results').status(id))
+  }
+
+  /**
+   * Waits until a job is no longer `pending` or the timeout expires, and returns its {@link status}. Put the job with
+   * `keep`, or it ends as `unknown`. The wait outlasts outages of the storage.
+   *
+   * @throws RingMQError  NOT_SUPPORTED; CLOSED if the queue stops first
+   *
+   * @example const { state, result } = await queue.waitFor(id, { timeout: '30s' })
+   */
+  async waitFor (id: number, options: WaitForOptions = {}): Promise<JobStatus> {
+    this.#checkAccepting()
+    return await this.#waiters.wait(id, options)
+  }
+
+  /**
+   * Returns the statuses of an unfinished job's children, in the order in which they were put.
+   *
+   * @throws RingMQError  NOT_SUPPORTED
+   */
+  async children (id: number): Promise<ChildStatus[]> {
+    checkedCount('id', id, Number.MAX_SAFE_INTEGER)
+    return await this.#call(async () => await withFeature(this.#storage, 'flows').children(id))
+  }
+
+  /**
+   * Replaces the limits of a topic, for all processes that share the storage. `{}` removes them.
+   *
+   * @throws RingMQError  NOT_SUPPORTED
+   *
+   * @example await queue.setLimits('emails', { keyConcurrency: 2, rate: 100, per: '1s' })
+   */
+  async setLimits (topic: string, limits: Limits): Promise<void> {
+    checkedTopic(topic)
+    const checked = storedLimits(limits)
+    await this.#call(async () => await withFeature(this.#storage, 'limits').setLimits(topic, checked))
+    this.#hasLimits = true
     this.#workers.wake()
-    return ids
+  }
+
+  /** Returns the limits of a topic, with `per` in milliseconds. @throws RingMQError  NOT_SUPPORTED */
+  async limits (topic: string): Promise<Limits> {
+    checkedTopic(topic)
+    return limitsOf(await this.#call(async () => await withFeature(this.#storage, 'limits').limits(topic)))
+  }
+
+  /**
+   * Creates or replaces a schedule, which puts the job once at each tick. Every process may call it at its start: an
+   * unchanged timing keeps its next tick. Brokers tick by themselves, and other storages while a worker waits for jobs
+   * of the topic.
+   *
+   * @throws RingMQError  NOT_SUPPORTED
+   *
+   * @example
+   * await queue.setSchedule('report', { topic: 'reports', body: '' }, { cron: '0 9 * * *', timeZone: 'Europe/Berlin' })
+   */
+  async setSchedule (name: string, job: ScheduledJob, timing: JobScheduleTiming): Promise<void> {
+    const schedule = newSchedule(name, job, timing)
+    const storage = withFeature(this.#storage, 'schedules')
+    await this.#add([schedule.job], async () => await storage.setSchedule(schedule))
+  }
+
+  /** Deletes a schedule. The jobs that it has put stay. @returns false if there was none with this name */
+  async deleteSchedule (name: string): Promise<boolean> {
+    checkedScheduleName(name)
+    return await this.#call(async () => await withFeature(this.#storage, 'schedules').deleteSchedule(name))
+  }
+
+  /** Returns all schedules, by name. */
+  async listSchedules (): Promise<SeenSchedule[]> {
+    const schedules = await this.#call(async () => await withFeature(this.#storage, 'schedules').listSchedules())
+    return schedules.sort((a, b) => a.name < b.name ? -1 : 1)
+  }
+
+  #put (jobs: readonly JobToPut[]): Promise<number[]> {
+    const checked = jobs.map(newJob)
+    return this.#add(checked, async () => await this.#storage.put(checked))
+  }
+
+  /** Makes a request that stores these jobs. */
+  async #add<T> (jobs: ReadonlyArray<Pick<NewJob, 'body' | 'key' | 'keepMs'>>, request: () => Promise<T>): Promise<T> {
+    for (const job of jobs) checkSupport(this.#storage, job)
+    const response = await this.#call(request, jobs.reduce((sum, job) => sum + job.body.length, 0))
+    this.#workers.wake()
+    return response
+  }
+
+  #checkedProgress (progress: string | Uint8Array): Buffer {
+    withFeature(this.#storage, 'results')
+    return checkedContent('progress', progress)
   }
 
   async #finish (job: Job, outcome: Outcome): Promise<void> {
@@ -389,8 +544,10 @@ export class JobQueue {
     if (hold !== undefined) hold.outcome = outcome
     const isDone = await this.#storage.finish(job, job.token, outcome)
     this.#held.drop(job)
-    if (outcome.to === 'ready') this.#workers.wake()
-    else this.#releases.forget(job.id)
+    // The end of a child may unblock its parent.
+    if (outcome.to === 'ready' || job.keepsResult === true || this.#hasLimits) this.#workers.wake()
+    if (outcome.to !== 'ready') this.#releases.forget(job.id)
+    this.#waiters.wake(job.id)
     return isDone
   }
 
@@ -399,7 +556,7 @@ export class JobQueue {
     this.#tryFinish(job, outcome).catch(() => this.#held.drop(job))
   }
 
-  async #moveWaiting (id: number, from: readonly JobState[], outcome: Outcome): Promise<void> {
+  async #moveWaiting (id: number, from: ReadonlyArray<SeenJob['state']>, outcome: Outcome): Promise<void> {
     const job = await this.#find(id)
     if (job?.state === 'reserved') {
       throw new RingMQError(
@@ -407,14 +564,16 @@ export class JobQueue {
         `job ${id} is reserved: only its worker can finish it, with the job that reserve returned instead of the id`
       )
     }
-    const isDone = job !== undefined && from.some(state => state === job.state) &&
+    const isDone = job !== undefined && from.includes(job.state) &&
       await this.#storage.finish(job, undefined, outcome)
     if (!isDone) {
       throw new RingMQError(
         'NOT_FOUND',
-        `no job with the id ${id} is ${from.filter(state => state !== 'reserved').join(' or ')}`
+        `no job with the id ${id} is ${from.filter(state => state !== 'reserved' && state !== 'blocked').join(' or ')}`
       )
     }
+    this.#workers.wake()
+    this.#waiters.wake(id)
   }
 
   #lost (job: Job): RingMQError {
@@ -425,10 +584,14 @@ export class JobQueue {
     )
   }
 
-  /** During a stop, calls are accepted for as long as workers have jobs, because they may be part of that work. */
   async #call<T> (request: () => Promise<T>, bytes = 0): Promise<T> {
-    if (this.#isClosed || this.#held.isIdle) this.#checkOpen()
+    this.#checkAccepting()
     return await this.#calls.run(request, bytes)
+  }
+
+  /** During a stop, calls are accepted for as long as workers have jobs, because they may be part of that work. */
+  #checkAccepting (): void {
+    if (this.#isClosed || this.#held.isIdle) this.#checkOpen()
   }
 
   async #open (): Promise<void> {
@@ -466,6 +629,7 @@ export class JobQueue {
 
   async #release (): Promise<void> {
     this.#cutting.abort(new RingMQError('CLOSED', 'the queue is stopping'))
+    this.#waiters.close(this.cut.reason)
     if (!this.#held.isIdle) {
       await within(reactMsMax, this.#held.idle())
       // A job that was reserved without a task stays reserved, because its worker may continue, even in another
@@ -495,6 +659,9 @@ export class JobQueue {
     await this.#storage.close().finally(() => storagesInUse.delete(this.#storage))
   }
 }
+
+const errorOf = ({ error }: Pick<ReleaseOptions, 'error'>): string | undefined =>
+  error === undefined ? undefined : lastErrorOf(error)
 
 function checkJob (job: Job): void {
   if (typeof job !== 'object' || job === null || typeof job.token !== 'string') {

@@ -1,11 +1,27 @@
 /** Stores jobs in the memory of one process. */
 import { type Clock, systemClock } from '../base/clock.ts'
+import { isBefore } from '../base/collections/heap.ts'
 import type { Size } from '../client/arguments.ts'
 import { RingMQError } from '../client/errors/error.ts'
 import { checkedBytes, checkOptions } from './arguments.ts'
-import { Heap, isBefore } from '../base/collections/heap.ts'
+import { limitedTopicsMax } from './bounds.ts'
 import {
-  isPostponed,
+  claimFairly,
+  expiredOutcome,
+  type FairTopic,
+  hasLimits,
+  type Limited,
+  nextTokenMs,
+  tokensAt,
+  tooManyLimits,
+  unlimited,
+  withLimits
+} from './fair-claim.ts'
+import { childCounts, childrenOf, isFinished, type Move, settle, statusOf, withOptions } from './flow-rules.ts'
+import { bytesOf, MemoryJobs } from './memory-jobs.ts'
+import { MemorySchedules } from './memory-schedules.ts'
+import type { MemoryTopic, Row } from './memory-topic.ts'
+import {
   type JobCounts,
   type JobKey,
   type JobState,
@@ -16,65 +32,45 @@ import {
   type StoredJob,
   sweepJobsMax
 } from './storage.ts'
+import type {
+  ChildFailurePolicy,
+  NewFlowJob,
+  NewSchedule,
+  SeenSchedule,
+  StoredChild,
+  StoredLimits,
+  StoredStatus
+} from './storage-features.ts'
 
 /** Options of `new MemoryStorage()`. */
 export interface MemoryStorageOptions {
   /**
    * The memory limit for bodies and per-job overhead; 256 MiB by default. Further jobs are rejected with `QUEUE_FULL`.
+   * Kept results take at most a quarter of it.
    */
   readonly bytesMax?: Size | undefined
   /** A clock for tests that control time; the system clock by default. */
   readonly clock?: Clock | undefined
 }
 
-/** A stored job. It is in exactly one heap of its topic, the one for its state. */
-interface Row {
-  readonly id: number
-  readonly topic: Topic
-  readonly body: Buffer
-  readonly ttrMs: number
-  readonly uniqueId: string | undefined
-  priority: number
-  attempts: number
-  crashes: number
-  /** The token of the reservation, or undefined in every other state. */
-  token: string | undefined
-  state: JobState
-  /**
-   * The heap's sort key: the priority of a ready job, the deadline of a delayed or reserved job, 0 for a buried job.
-   */
-  rank: number
-  place: number
-}
-
-interface Topic {
-  readonly name: string
-  readonly heaps: Readonly<Record<JobState, Heap<Row>>>
-  readonly byUniqueId: Map<string, Row>
-}
-
 const defaultBytesMax = 256 * 1024 ** 2
-/** The memory of a job without its body, measured and rounded up. */
-const rowBytes = 300
-const uniqueIdBytes = 100
+const due: Move = { to: 'ready', delayMs: 0 }
 
 /**
  * Stores jobs in the memory of this process. It is the fastest storage, but its jobs are lost when the process exits.
  */
 export class MemoryStorage implements JobStorage {
   readonly isShared = false
-  readonly #rows = new Map<number, Row>()
-  readonly #topics = new Map<string, Topic>()
-  readonly #bytesMax: number
   readonly #clock: Clock
-  #bytes = 0
-  #lastId = 0
+  readonly #jobs: MemoryJobs
+  readonly #limited = new Map<string, Limited>()
+  #schedules: MemorySchedules | undefined
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: MemoryStorageOptions = {}) {
     checkOptions(options, ['bytesMax', 'clock'])
     const { bytesMax = defaultBytesMax, clock = systemClock } = options
-    this.#bytesMax = checkedBytes(bytesMax)
+    this.#jobs = new MemoryJobs(checkedBytes(bytesMax), clock)
     this.#clock = clock
   }
 
@@ -82,172 +78,202 @@ export class MemoryStorage implements JobStorage {
   async close (): Promise<void> {}
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
-    const bytes = jobs.reduce((sum, job) => sum + bytesOf(job), 0)
-    if (this.#bytes + bytes > this.#bytesMax) {
-      throw new RingMQError('QUEUE_FULL', `the jobs in memory have reached their limit of ${this.#bytesMax} bytes`, {
-        canRetry: true
-      })
-    }
-    return jobs.map(({ topic: name, body, priority, delayMs, ttrMs, uniqueId }) => {
-      const topic = this.#topic(name)
-      const known = uniqueId === undefined ? undefined : topic.byUniqueId.get(uniqueId)
-      if (known !== undefined) return known.id
-      const row: Row = {
-        id: ++this.#lastId,
-        topic,
-        body: Buffer.from(body),
-        ttrMs,
-        uniqueId,
-        priority,
-        attempts: 0,
-        crashes: 0,
-        token: undefined,
-        state: 'ready',
-        rank: 0,
-        place: 0
-      }
-      this.#rows.set(row.id, row)
-      this.#bytes += bytesOf(row)
-      if (uniqueId !== undefined) topic.byUniqueId.set(uniqueId, row)
-      this.#enter(row, delayMs > 0 ? 'delayed' : 'ready', delayMs)
-      return row.id
-    })
+    this.#checkRoom(jobs.reduce((sum, job) => sum + bytesOf(job), 0))
+    return jobs.map(job => this.#jobs.holderOf(job) ?? this.#jobs.insert(job).id)
   }
 
-  async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
+  async claim (names: readonly string[], count: number, token: string): Promise<StoredJob[]> {
+    const { topics } = this.#jobs
+    if (names.some(name => this.#limited.has(name) || topics.get(name)?.hasLanes === true)) {
+      return this.#claimFairly(names.flatMap(name => topics.get(name) ?? []), count, token)
+    }
     const claimed: StoredJob[] = []
     while (claimed.length < count) {
       let best: Row | undefined
-      for (const name of topics) {
-        const first = this.#topics.get(name)?.heaps.ready.first
+      for (const name of names) {
+        const first = topics.get(name)?.heaps.ready.first
         if (first !== undefined && (best === undefined || isBefore(first, best))) best = first
       }
       if (best === undefined) break
-      best.attempts++
-      this.#move(best, 'reserved', best.ttrMs, token)
-      claimed.push(stored(best))
+      claimed.push(this.#reserve(best, token))
     }
     return claimed
   }
 
   async finish ({ id }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
-    const row = this.#rows.get(id)
+    const row = this.#jobs.row(id)
+    return row !== undefined && this.#isHeldBy(row, token) && this.#settle(row, outcome)
+  }
+
+  async extend ({ id }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
+    const row = this.#jobs.row(id)
     if (row === undefined || !this.#isHeldBy(row, token)) return false
-    if (outcome.to === 'deleted') {
-      this.#leave(row)
-      this.#rows.delete(id)
-      this.#bytes -= bytesOf(row)
-      if (row.uniqueId !== undefined) row.topic.byUniqueId.delete(row.uniqueId)
-      if (Object.values(row.topic.heaps).every(heap => heap.count === 0)) this.#topics.delete(row.topic.name)
-      return true
-    }
-    const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
-    if (row.state === 'buried') row.attempts = row.crashes = 0
-    if (isPostponed(token, outcome)) row.attempts--
-    this.#leave(row)
-    row.priority = outcome.priority ?? row.priority
-    this.#enter(row, delayMs > 0 ? 'delayed' : outcome.to, delayMs)
+    this.#jobs.reserve(row, token)
+    if (progress !== undefined) this.#jobs.setProgress(row, progress)
     return true
   }
 
-  async extend ({ id }: JobKey, token: string): Promise<boolean> {
-    const row = this.#rows.get(id)
-    if (row === undefined || !this.#isHeldBy(row, token)) return false
-    this.#move(row, 'reserved', row.ttrMs, token)
-    return true
-  }
-
-  async sweep (topics: readonly string[]): Promise<number> {
+  async sweep (names: readonly string[]): Promise<number> {
+    let waitMs = this.#jobs.removeExpired() ? 0 : Infinity
+    if (this.#schedules !== undefined) waitMs = Math.min(waitMs, this.#schedules.tick(this.#clock.wallMs()))
     const now = this.#clock.monotonicMs()
-    const heaps = topics.flatMap(name => {
-      const topic = this.#topics.get(name)
-      return topic === undefined ? [] : [topic.heaps.delayed, topic.heaps.reserved]
-    })
+    const { topics } = this.#jobs
     let left = sweepJobsMax
-    for (const heap of heaps) {
-      for (let { first } = heap; first !== undefined && first.rank <= now && left > 0; { first } = heap, left--) {
-        if (first.state === 'reserved') first.crashes++
-        this.#move(first, 'ready')
-      }
+    for (const name of names) {
+      const topic = topics.get(name)
+      if (topic === undefined) continue
+      const { delayed, reserved } = topic.heaps
+      for (; left > 0 && (delayed.first?.rank ?? Infinity) <= now; left--) this.#jobs.release(delayed.first!, due)
+      for (; left > 0 && (reserved.first?.rank ?? Infinity) <= now; left--) this.#expire(reserved.first!)
     }
-    return Math.max(0, heaps.reduce((next, { first }) => Math.min(next, first?.rank ?? Infinity), Infinity) - now)
+    // An expired reservation may have unblocked a job of a topic that was swept before.
+    for (const name of names) {
+      const topic = topics.get(name)
+      if (topic !== undefined) waitMs = Math.min(waitMs, this.#waitMs(topic, now))
+    }
+    return Math.max(0, waitMs)
   }
 
   async find (id: number): Promise<SeenJob | undefined> {
-    const row = this.#rows.get(id)
-    return row === undefined ? undefined : this.#seen(row)
+    const row = this.#jobs.row(id)
+    return row === undefined || isFinished(row.state) ? undefined : this.#seen(row, row.state)
   }
 
   async first (name: string, state: JobState, count: number): Promise<SeenJob[]> {
-    return this.#topics.get(name)?.heaps[state].inOrder().take(count).map(row => this.#seen(row)).toArray() ?? []
+    return this.#jobs.topics.get(name)?.first(state, count).map(row => this.#seen(row, state)) ?? []
   }
 
   async counts (name?: string): Promise<Map<string, JobCounts>> {
-    const topics = name === undefined
-      ? [...this.#topics.values()]
-      : [this.#topics.get(name)].filter(topic => topic !== undefined)
-    return new Map(
-      topics.map((
-        { name, heaps: { delayed, ready, reserved, buried } }
-      ) => [name, { delayed: delayed.count, ready: ready.count, reserved: reserved.count, buried: buried.count }])
-    )
+    const { topics } = this.#jobs
+    const chosen = name === undefined ? [...topics.values()] : [topics.get(name)].filter(topic => topic !== undefined)
+    const counts = chosen.map(({ name, counts }) => [name, counts] as const)
+    return new Map(counts.filter(([, counts]) => Object.values(counts).some(count => count > 0)))
   }
 
-  #topic (name: string): Topic {
-    let topic = this.#topics.get(name)
-    if (topic === undefined) {
-      this.#topics.set(
-        name,
-        topic = {
-          name,
-          heaps: { delayed: new Heap(), ready: new Heap(), reserved: new Heap(), buried: new Heap() },
-          byUniqueId: new Map()
-        }
-      )
+  async status (id: number): Promise<StoredStatus> {
+    return statusOf(this.#jobs, this.#jobs.node(id))
+  }
+
+  async putFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): Promise<number> {
+    this.#checkRoom(jobs.reduce((sum, job) => sum + bytesOf(job, true), 0))
+    const known = this.#jobs.holderOf(jobs.at(-1)!)
+    if (known !== undefined) return known
+    const firstId = this.#jobs.nextId
+    const counts = childCounts(jobs)
+    const rows = jobs.map((job, index) => {
+      const parent = job.parent === undefined ? 0 : firstId + job.parent
+      return this.#jobs.insert(job, { parent, policy, unfinishedChildren: counts[index]! })
+    })
+    for (const [index, { parent }] of jobs.entries()) {
+      if (parent !== undefined) (rows[parent]!.extras!.children ??= []).push(firstId + index)
     }
-    return topic
+    return rows.at(-1)!.id
+  }
+
+  async children (id: number): Promise<StoredChild[]> {
+    return childrenOf(this.#jobs, this.#jobs.node(id))
+  }
+
+  async setLimits (topic: string, limits: StoredLimits): Promise<void> {
+    if (!hasLimits(limits)) return void this.#limited.delete(topic)
+    if (!this.#limited.has(topic) && this.#limited.size >= limitedTopicsMax) throw tooManyLimits()
+    this.#limited.set(topic, withLimits(this.#limitedOf(topic), { ...limits }, this.#clock.monotonicMs()))
+  }
+
+  async limits (topic: string): Promise<StoredLimits> {
+    return { ...this.#limitedOf(topic).limits }
+  }
+
+  async setSchedule (schedule: NewSchedule): Promise<void> {
+    this.#schedules ??= new MemorySchedules(this.#jobs)
+    const bytes = this.#schedules.growth(schedule)
+    if (bytes > 0) this.#checkRoom(bytes)
+    this.#schedules.set(schedule, this.#clock.wallMs())
+  }
+
+  async deleteSchedule (name: string): Promise<boolean> {
+    return this.#schedules?.delete(name) ?? false
+  }
+
+  async listSchedules (): Promise<SeenSchedule[]> {
+    return this.#schedules?.list() ?? []
+  }
+
+  #checkRoom (bytes: number): void {
+    if (this.#jobs.hasRoom(bytes)) return
+    const message = `the jobs in memory have reached their limit of ${this.#jobs.bytesMax} bytes`
+    throw new RingMQError('QUEUE_FULL', message, { canRetry: true })
+  }
+
+  #limitedOf (topic: string): Limited {
+    return this.#limited.get(topic) ?? unlimited
+  }
+
+  #claimFairly (topics: readonly MemoryTopic[], count: number, token: string): StoredJob[] {
+    const nowMs = this.#clock.monotonicMs()
+    const claimed: StoredJob[] = []
+    const views = topics.map((topic): FairTopic => ({
+      limits: this.#limitedOf(topic.name).limits,
+      tokens: tokensAt(this.#limitedOf(topic.name), nowMs),
+      reserved: topic.reservedByKey(),
+      lanes: count => topic.lanes(count),
+      head: key => topic.head(key),
+      reserve: (id, key) => {
+        claimed.push(this.#reserve(this.#jobs.row(id)!, token))
+        topic.serve(key)
+      }
+    }))
+    for (const [index, taken] of claimFairly(views, count).entries()) {
+      const { limits, tokens } = views[index]!
+      if (tokens < Infinity) this.#limited.set(topics[index]!.name, { limits, tokens: tokens - taken, atMs: nowMs })
+    }
+    return claimed
+  }
+
+  #reserve (row: Row, token: string): StoredJob {
+    row.attempts++
+    this.#jobs.reserve(row, token)
+    return stored(row)
+  }
+
+  #settle (row: Row, outcome: Outcome): boolean {
+    if (row.extras !== undefined) return settle(this.#jobs, this.#jobs.node(row.id)!, outcome)
+    if (outcome.to === 'deleted') this.#jobs.delete(row)
+    else this.#jobs.release(row, outcome)
+    return true
+  }
+
+  #expire (row: Row): void {
+    row.crashes++
+    this.#settle(row, expiredOutcome(row.attempts, this.#limitedOf(row.topic.name).limits))
+  }
+
+  #waitMs (topic: MemoryTopic, now: number): number {
+    const { delayed, reserved, ready } = topic.heaps
+    const waitMs = Math.min(delayed.first?.rank ?? Infinity, reserved.first?.rank ?? Infinity) - now
+    const limited = this.#limited.get(topic.name)
+    const mayThrottle = limited !== undefined && (ready.count > 0 || topic.hasLanes)
+    return mayThrottle ? Math.min(waitMs, nextTokenMs(limited, now)) : waitMs
   }
 
   #isHeldBy (row: Row, token: string | undefined): boolean {
     return row.token === token && (token === undefined || row.rank > this.#clock.monotonicMs())
   }
 
-  #move (row: Row, state: JobState, waitMs = 0, token?: string): void {
-    this.#leave(row)
-    this.#enter(row, state, waitMs, token)
-  }
-
-  #leave (row: Row): void {
-    row.topic.heaps[row.state].remove(row)
-  }
-
-  /** The only place that changes a job's state. */
-  #enter (row: Row, state: JobState, waitMs: number, token?: string): void {
-    row.state = state
-    row.token = token
-    row.rank = state === 'ready' ? row.priority : state === 'buried' ? 0 : this.#clock.monotonicMs() + waitMs
-    row.topic.heaps[state].add(row)
-  }
-
-  #seen (row: Row): SeenJob {
-    const isTimed = row.state === 'delayed' || row.state === 'reserved'
+  #seen (row: Row, state: SeenJob['state']): SeenJob {
+    const isTimed = state === 'delayed' || state === 'reserved'
+    const { lastError = '', parent = 0 } = row.extras ?? {}
     return {
       ...stored(row),
-      state: row.state,
-      remainingMs: isTimed ? Math.max(0, row.rank - this.#clock.monotonicMs()) : 0
+      state,
+      remainingMs: isTimed ? Math.max(0, row.rank - this.#clock.monotonicMs()) : 0,
+      ...lastError !== '' && { lastError },
+      ...parent !== 0 && { parent }
     }
   }
 }
 
-const bytesOf = ({ body, uniqueId }: Pick<NewJob, 'body' | 'uniqueId'>): number =>
-  rowBytes + body.length + (uniqueId === undefined ? 0 : uniqueIdBytes + uniqueId.length)
-
-const stored = ({ id, topic, body, priority, ttrMs, attempts, crashes }: Row): StoredJob => ({
-  id,
-  topic: topic.name,
-  body: Buffer.from(body),
-  priority,
-  ttrMs,
-  attempts,
-  crashes
-})
+function stored ({ id, topic, body, priority, ttrMs, attempts, crashes, extras }: Row): StoredJob {
+  const job = { id, topic: topic.name, body: Buffer.from(body), priority, ttrMs, attempts, crashes }
+  return extras === undefined ? job : withOptions(job, extras)
+}

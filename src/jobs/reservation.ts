@@ -13,7 +13,14 @@ import type { Outcome } from './storage.ts'
 
 /** The job is touched after a third of its TTR, which leaves time to retry a touch that gets no response. */
 const touchFraction = 1 / 3
+/** Progress is sent at most this often, however often the handler reports it. */
+const progressMsMin = 100
 const nothing = (): void => {}
+
+interface Progress {
+  readonly bytes: Buffer
+  readonly onRejected: (error: unknown) => void
+}
 
 export class Reservation {
   readonly job: Job
@@ -29,6 +36,13 @@ export class Reservation {
   #isCut = false
   #hasHung = false
   #deadlineMs = 0
+  /** Every touch carries it, because a broker forgets it in a failover. */
+  #progress: Progress | undefined
+  /** Older brokers reject a touch with progress. The job must stay reserved nevertheless. */
+  #isProgressRejected = false
+  #touchedMs = -Infinity
+  /** Whether the next touch is in flight, or comes soon in any case. */
+  #isTouchNear = false
 
   /** Must be followed by {@link close}. */
   constructor (queue: QueueAccess, job: Job) {
@@ -64,9 +78,16 @@ export class Reservation {
    *
    * @param msMax  after this time, the handler's signal is aborted and the job is no longer touched
    */
-  async run (handler: () => unknown, msMax: number): Promise<void> {
+  async run (handler: () => unknown, msMax: number): Promise<unknown> {
     this.#cancelTimeout = startTimer(msMax, () => this.#timeOut(msMax))
-    await Promise.race([handler(), this.#abandoned.promise])
+    return await Promise.race([handler(), this.#abandoned.promise])
+  }
+
+  /** Sends the progress with the next touch, and brings that forward. Newer progress replaces what is not sent yet. */
+  report (progress: Progress): void {
+    if (this.#isProgressRejected) return
+    this.#progress = progress
+    if (!this.#isTouchNear && !this.#isOver && !this.signal.aborted) this.#touchSoon()
   }
 
   /** Tells the handler to end because the timeout of a stop is over, and abandons it if it does not. */
@@ -142,20 +163,37 @@ export class Reservation {
     this.#touchIn(Math.max(0, Math.floor(requestedMs + ttrMs * touchFraction - nowMs)), 0)
   }
 
+  #touchSoon (): void {
+    const pauseMs = Math.min(progressMsMin, this.job.ttrMs * touchFraction)
+    this.#isTouchNear = true
+    this.#cancelTouch()
+    this.#touchIn(Math.max(0, Math.floor(this.#touchedMs + pauseMs - systemClock.monotonicMs())), 0)
+  }
+
   #touchIn (ms: number, failures: number): void {
     if (!this.signal.aborted) this.#cancelTouch = startTimer(ms, async () => await this.#touch(failures))
   }
 
   async #touch (failures: number): Promise<void> {
-    const requestedMs = systemClock.monotonicMs()
+    const requestedMs = this.#touchedMs = systemClock.monotonicMs()
+    const progress = this.#progress
+    this.#isTouchNear = true
     try {
       // A handler that has finished its job by itself may go on until its timeout.
-      if (!this.#isFinished) await this.#queue.touch(this.job)
-      if (!this.#isOver) this.#renew(requestedMs)
+      if (!this.#isFinished) await this.#queue.touch(this.job, this.#isProgressRejected ? undefined : progress?.bytes)
+      if (this.#isOver) return
+      this.#isTouchNear = false
+      this.#renew(requestedMs)
+      if (this.#progress !== progress) this.#touchSoon()
     } catch (error) {
       if (this.#isOver) return
-      if ((error as RingMQError).code === 'NOT_RESERVED' && this.#hold.outcome === undefined) this.#lose(error)
-      else this.#touchIn(backOffMs(this.#backOff, failures + 1, cryptoRandom), failures + 1)
+      const { code, canRetry } = error as RingMQError
+      if (code === 'NOT_RESERVED' && this.#hold.outcome === undefined) return this.#lose(error)
+      if (progress !== undefined && code !== 'NOT_RESERVED' && !canRetry && !this.#isProgressRejected) {
+        this.#isProgressRejected = true
+        progress.onRejected(error)
+      }
+      this.#touchIn(backOffMs(this.#backOff, failures + 1, cryptoRandom), failures + 1)
     }
   }
 

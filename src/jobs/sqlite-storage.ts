@@ -1,23 +1,20 @@
 /**
- * Stores jobs in a SQLite file, for any number of processes on one machine. All calls of an event loop turn run in one
- * transaction, so that they share one sync.
- *
- * `rank` orders the jobs within a state. It is the priority of a ready job, the deadline of a delayed or reserved job,
- * and 0 for a buried job, so one index serves claims, peeks and kicks. Bodies are in a separate table, because each
- * change of a job would otherwise rewrite its body.
+ * Stores jobs in a SQLite file, for any number of processes on one machine. Until a file first needs one of the
+ * optional features, its calls run only the statements of sqlite-jobs.ts.
  */
-import type { DatabaseSync, StatementSync } from 'node:sqlite'
-import { type BackOff, backOffMs } from '../base/back-off.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { expandHome, homeWarning } from '../base/config/home-path.ts'
-import { cryptoRandom } from '../base/prng.ts'
 import type { Duration, Size } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
-import { sleep } from '../client/timers.ts'
 import { checkedBytes, checkedTimeout, checkOptions } from './arguments.ts'
-import { prepareTables, type Tables } from './sqlite-schema.ts'
+import { expiredOutcome } from './fair-claim.ts'
+import { childrenOf, isFinished, settle, statusOf } from './flow-rules.ts'
+import { SQLiteFile } from './sqlite-file.ts'
+import { SQLiteJobs } from './sqlite-jobs.ts'
+import { SQLiteLimits } from './sqlite-limits.ts'
+import { SQLiteNodes } from './sqlite-nodes.ts'
+import { SQLiteSchedules } from './sqlite-schedules.ts'
 import {
-  isPostponed,
   type JobCounts,
   type JobKey,
   type JobState,
@@ -28,6 +25,15 @@ import {
   type StoredJob,
   sweepJobsMax
 } from './storage.ts'
+import type {
+  ChildFailurePolicy,
+  NewFlowJob,
+  NewSchedule,
+  SeenSchedule,
+  StoredChild,
+  StoredLimits,
+  StoredStatus
+} from './storage-features.ts'
 
 /** Options of `new SQLiteStorage()`. */
 export interface SQLiteStorageOptions {
@@ -40,7 +46,7 @@ export interface SQLiteStorageOptions {
   readonly flush?: 'always' | 'os' | undefined
   /**
    * The size limit for the data in the file; 16 GiB by default. Further jobs are rejected with `QUEUE_FULL`, while all
-   * other calls keep working.
+   * other calls keep working. Kept results take at most a quarter of it.
    */
   readonly bytesMax?: Size | undefined
   /** How long a call waits while another process writes, before it fails with `UNAVAILABLE`; `'10s'` by default. */
@@ -50,45 +56,19 @@ export interface SQLiteStorageOptions {
 }
 
 const defaultBytesMax = 16 * 1024 ** 3
-const hasDeadline = "state IN ('delayed', 'reserved')"
-/** The back-off while another process writes. SQLite's own busy timeout would block the event loop. */
-const busyBackOff: BackOff = { firstMs: 1, msMax: 20 }
 
-interface Row {
-  readonly id: number
-  readonly topic: string
-  readonly state: JobState
-  readonly rank: number
-  readonly priority: number
-  readonly attempts: number
-  readonly crashes: number
-  readonly ttr_ms: number
-}
-
-interface Call {
-  readonly run: () => unknown
-  readonly resolve: (result: unknown) => void
-  readonly reject: (error: unknown) => void
-}
-
-/** Stores jobs in a SQLite file, for any number of processes on one machine. */
+/**
+ * Stores jobs in a SQLite file, for any number of processes on one machine. After the first use of `keep`, keys,
+ * limits, flows or schedules, versions of this library without them can no longer change the file.
+ */
 export class SQLiteStorage implements JobStorage {
   readonly isShared = true
-  readonly #path: string
-  readonly #flush: 'always' | 'os'
   readonly #bytesMax: number
-  readonly #timeoutMs: number
-  readonly #clock: Clock
-  readonly #statements = new Map<string, StatementSync>()
-  #database: DatabaseSync | undefined
-  #tables: Tables = { jobs: '', bodies: '' }
-  #calls: Call[] = []
-  #isPlanned = false
-  /**
-   * The last time that was read. An earlier reading means that the clock was set back. The initial value is Infinity,
-   * because that may also have happened before the start.
-   */
-  #latestMs = Infinity
+  readonly #file: SQLiteFile
+  readonly #jobs: SQLiteJobs
+  readonly #limits: SQLiteLimits
+  readonly #nodes: SQLiteNodes
+  readonly #schedules: SQLiteSchedules
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: SQLiteStorageOptions) {
@@ -98,294 +78,142 @@ export class SQLiteStorage implements JobStorage {
     if (flush !== 'always' && flush !== 'os') throw invalidArgument('flush', flush, "'always' or 'os'")
     const warning = homeWarning(path)
     if (warning !== undefined) process.emitWarning(warning, 'RingMQWarning')
-    this.#path = expandHome(path)
-    this.#flush = flush
     this.#bytesMax = checkedBytes(bytesMax)
-    this.#timeoutMs = checkedTimeout(options.timeout)
-    this.#clock = clock
+    this.#file = new SQLiteFile(expandHome(path), flush, checkedTimeout(options.timeout))
+    this.#jobs = new SQLiteJobs(this.#file, clock)
+    this.#limits = new SQLiteLimits(this.#file, this.#jobs)
+    this.#nodes = new SQLiteNodes(this.#file, this.#jobs, this.#limits, this.#bytesMax)
+    this.#schedules = new SQLiteSchedules(this.#file, this.#jobs, this.#nodes)
   }
 
   async open (): Promise<void> {
-    // Imported lazily, because some versions of Node.js warn that the module is experimental.
-    const { DatabaseSync } = await import('node:sqlite')
-    try {
-      const database = this.#database = new DatabaseSync(this.#path)
-      const synchronous = this.#flush === 'always' ? 'FULL' : 'NORMAL'
-      await this.#whenFree(`PRAGMA journal_mode = WAL; PRAGMA synchronous = ${synchronous}`)
-      this.#tables = await this.#transact(() => prepareTables(database, this.#path))
-    } catch (error) {
-      await this.close()
-      throw failure(error, this.#path)
-    }
+    await this.#file.open()
   }
 
   async close (): Promise<void> {
-    this.#statements.clear()
-    this.#database?.close()
-    this.#database = undefined
-    this.#latestMs = Infinity
+    this.#file.close()
   }
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
     return await this.#transact(() => {
-      if (this.#usedBytes() > this.#bytesMax) {
-        throw new RingMQError(
-          'QUEUE_FULL',
-          `the jobs in ${this.#path} have reached their limit of ${this.#bytesMax} bytes`,
-          { canRetry: true }
-        )
-      }
-      const now = this.#now()
-      return jobs.map(({ topic, body, priority, delayMs, ttrMs, uniqueId = null }) => {
-        const known = uniqueId === null
-          ? undefined
-          : this.#statement('SELECT id FROM {jobs} WHERE topic = ? AND unique_id = ?').get(topic, uniqueId)
-        if (known !== undefined) return known['id'] as number
-        const place = delayMs > 0 ? ['delayed', now + delayMs] as const : ['ready', priority] as const
-        const { lastInsertRowid: id } = this.#statement(
-          'INSERT INTO {jobs} (topic, state, rank, priority, ttr_ms, wait_ms, unique_id) VALUES (?, ?, ?, ?, ?, ?, ?)'
-        )
-          .run(topic, ...place, priority, ttrMs, delayMs, uniqueId)
-        this.#statement('INSERT INTO {bodies} (id, body) VALUES (?, ?)').run(id, body)
-        return Number(id)
-      })
+      this.#checkRoom()
+      return jobs.map(job => this.#nodes.holderOf(job) ?? this.#nodes.insert(job))
     })
   }
 
   async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
+    return await this.#transact(() =>
+      this.#file.hasFeatures && topics.some(topic => this.#limits.applyTo(topic))
+        ? this.#limits.claim(topics, count, token)
+        : this.#jobs.claim(topics, count, token)
+    )
+  }
+
+  async finish (job: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
+    try {
+      return await this.#transact(() =>
+        this.#file.hasFeatures ? this.#nodes.settle(job.id, token, outcome) : this.#jobs.finish(job.id, token, outcome)
+      )
+    } catch (error) {
+      if ((error as RingMQError).code !== 'QUEUE_FULL' || outcome.to !== 'deleted' || !outcome.result?.length) {
+        throw error
+      }
+      // The disk has no room for the result, but the job must not run again for that.
+      return await this.finish(job, token, { to: 'deleted', isResultDropped: true })
+    }
+  }
+
+  async extend ({ id }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
+    return await this.#transact(() => this.#jobs.extend(id, token, progress))
+  }
+
+  /** It sweeps all topics, because one statement does that. */
+  async sweep (topics: readonly string[] = []): Promise<number> {
     return await this.#transact(() => {
-      const now = this.#now()
-      const first = topics.flatMap(topic => this.#first(topic, 'ready', count))
-      if (topics.length > 1) first.sort((a, b) => a.rank - b.rank || a.id - b.id)
-      return first.slice(0, count).map(({ id }) =>
-        this.#stored(
-          this.#statement(`
-        UPDATE {jobs} SET state = 'reserved', rank = ? + ttr_ms, wait_ms = ttr_ms, attempts = attempts + 1, token = ?,
-          crashes = min(crashes, attempts) -- older versions kick a job without resetting its crashes
-        WHERE id = ? RETURNING *
-      `).get(now, token, id) as unknown as Row
-        )
+      const count = this.#jobs.sweep()
+      if (!this.#file.hasFeatures) return this.#jobs.nextDeadlineMs()
+      for (const id of this.#jobs.overdue(sweepJobsMax - count)) this.#passDeadline(id)
+      return Math.min(
+        this.#nodes.removeExpired() ? 0 : Infinity,
+        this.#schedules.tick(() => this.#hasRoom()),
+        this.#limits.nextTokenMs(topics),
+        this.#jobs.nextDeadlineMs()
       )
     })
   }
 
-  async finish ({ id }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
-    return await this.#transact(() => {
-      const now = this.#now()
-      const isHeld = token === undefined ? "state <> 'reserved'" : "state = 'reserved' AND token = ? AND rank > ?"
-      const holder = token === undefined ? [] : [token, now]
-      if (outcome.to === 'deleted') {
-        const isDone = this.#statement(`DELETE FROM {jobs} WHERE id = ? AND ${isHeld}`).run(id, ...holder).changes === 1
-        if (isDone) this.#statement('DELETE FROM {bodies} WHERE id = ?').run(id)
-        return isDone
-      }
-      const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
-      const priority = outcome.priority ?? null
-      const [state, rank, ...ranks] = outcome.to === 'buried'
-        ? ['buried', '0']
-        : delayMs > 0
-        ? ['delayed', '?', now + delayMs]
-        : ['ready', 'coalesce(?, priority)', priority]
-      return this.#statement(`
-        UPDATE {jobs} SET state = '${state}', rank = ${rank}, priority = coalesce(?, priority), wait_ms = ?,
-          token = NULL, attempts = CASE state WHEN 'buried' THEN 0 ELSE attempts - ? END,
-          crashes = CASE state WHEN 'buried' THEN 0 ELSE crashes END
-        WHERE id = ? AND ${isHeld}
-      `).run(...ranks, priority, delayMs, Number(isPostponed(token, outcome)), id, ...holder).changes === 1
-    })
-  }
-
-  async extend ({ id }: JobKey, token: string): Promise<boolean> {
-    return await this.#transact(() => {
-      const now = this.#now()
-      return this.#statement(
-        "UPDATE {jobs} SET rank = ? + ttr_ms WHERE id = ? AND state = 'reserved' AND token = ? AND rank > ?"
-      ).run(now, id, token, now).changes === 1
-    })
-  }
-
-  async sweep (): Promise<number> {
-    return await this.#transact(() => {
-      const now = this.#now()
-      this.#statement(`
-        UPDATE {jobs} SET state = 'ready', rank = priority, token = NULL, crashes = crashes + (state = 'reserved')
-        WHERE id IN (SELECT id FROM {jobs} WHERE ${hasDeadline} AND rank <= ? ORDER BY rank LIMIT ${sweepJobsMax})
-      `).run(now)
-      const { next } = this.#statement(`SELECT min(rank) AS next FROM {jobs} WHERE ${hasDeadline}`).get() as {
-        next: number | null
-      }
-      return next === null ? Infinity : Math.max(0, next - now)
-    })
-  }
-
   async find (id: number): Promise<SeenJob | undefined> {
-    return await this.#transact(() => {
-      const row = this.#statement('SELECT * FROM {jobs} WHERE id = ?').get(id) as unknown as Row | undefined
-      return row === undefined ? undefined : this.#seen(row)
-    })
+    return await this.#transact(() => this.#jobs.find(id))
   }
 
   async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
-    return await this.#transact(() => this.#first(topic, state, count).map(row => this.#seen(row)))
+    return await this.#transact(() => this.#jobs.first(topic, state, count))
   }
 
   async counts (topic?: string): Promise<Map<string, JobCounts>> {
+    return await this.#transact(() => this.#jobs.counts(topic))
+  }
+
+  async status (id: number): Promise<StoredStatus> {
+    return await this.#transact(() => statusOf(this.#nodes, this.#nodes.node(id)))
+  }
+
+  async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
     return await this.#transact(() => {
-      const counts = new Map<string, Record<JobState, number>>()
-      const where = topic === undefined ? '' : 'WHERE topic = ?'
-      const rows = this.#statement(`SELECT topic, state, count(*) AS count FROM {jobs} ${where} GROUP BY topic, state`)
-        .all(...topic === undefined ? [] : [topic])
-      for (const row of rows) {
-        const { topic, state, count } = row as { topic: string, state: JobState, count: number }
-        if (!counts.has(topic)) counts.set(topic, { delayed: 0, ready: 0, reserved: 0, buried: 0 })
-        counts.get(topic)![state] = count
-      }
-      return counts
+      this.#checkRoom()
+      return this.#nodes.holderOf(jobs.at(-1)!) ?? this.#nodes.insertFlow(jobs, onChildFailure)
     })
   }
 
-  #usedBytes (): number {
-    const { bytes } = this.#statement(
-      'SELECT (page_count - freelist_count) * page_size AS bytes ' +
-        'FROM pragma_page_count, pragma_freelist_count, pragma_page_size'
-    ).get() as { bytes: number }
-    return bytes
+  async children (id: number): Promise<StoredChild[]> {
+    return await this.#transact(() => childrenOf(this.#nodes, this.#nodes.node(id)))
   }
 
-  #first (topic: string, state: JobState, count: number): Row[] {
-    return this.#statement('SELECT * FROM {jobs} WHERE topic = ? AND state = ? ORDER BY rank, id LIMIT ?').all(
-      topic,
-      state,
-      count
-    ) as unknown as Row[]
+  async setLimits (topic: string, limits: StoredLimits): Promise<void> {
+    await this.#transact(() => this.#limits.set(topic, limits))
   }
 
-  #stored ({ id, topic, priority, ttr_ms: ttrMs, attempts, crashes }: Row): StoredJob {
-    const { body } = this.#statement('SELECT body FROM {bodies} WHERE id = ?').get(id) as { body: Uint8Array }
-    const bytes = Buffer.from(body.buffer, body.byteOffset, body.byteLength)
-    return { id, topic, body: bytes, priority, ttrMs, attempts, crashes: Math.min(crashes, attempts) }
+  async limits (topic: string): Promise<StoredLimits> {
+    return await this.#transact(() => ({ ...this.#limits.of(topic).limits }))
   }
 
-  #seen (row: Row): SeenJob {
-    const isTimed = row.state === 'delayed' || row.state === 'reserved'
-    return { ...this.#stored(row), state: row.state, remainingMs: isTimed ? Math.max(0, row.rank - this.#now()) : 0 }
+  async setSchedule (schedule: NewSchedule): Promise<void> {
+    await this.#transact(() => this.#schedules.set(schedule, () => this.#checkRoom()))
   }
 
-  /**
-   * Returns the time; call it inside a transaction. If the clock was set back, it clamps deadlines so that no job waits
-   * longer than its delay or TTR from now.
-   */
-  #now (): number {
-    const now = this.#clock.wallMs()
-    if (now < this.#latestMs) {
-      this.#statement(`UPDATE {jobs} SET rank = ? + wait_ms WHERE ${hasDeadline} AND rank > ? + wait_ms`).run(now, now)
-    }
-    this.#latestMs = now
-    return now
+  async deleteSchedule (name: string): Promise<boolean> {
+    return await this.#transact(() => this.#file.hasFeatures && this.#schedules.delete(name))
   }
 
-  /** In `sql`, the tables are named `{jobs}` and `{bodies}`. */
-  #statement (sql: string): StatementSync {
-    let statement = this.#statements.get(sql)
-    if (statement === undefined) {
-      const { jobs, bodies } = this.#tables
-      statement = this.#database!.prepare(sql.replaceAll('{jobs}', jobs).replaceAll('{bodies}', bodies))
-      this.#statements.set(sql, statement)
-    }
-    return statement
+  async listSchedules (): Promise<SeenSchedule[]> {
+    return await this.#transact(() => this.#file.hasFeatures ? this.#schedules.list() : [])
   }
 
-  /** Runs a function in this turn's transaction, and resolves with its result after the commit. */
-  async #transact<T> (run: () => T): Promise<T> {
-    const { promise, resolve, reject } = Promise.withResolvers<T>()
-    this.#calls.push({ run, resolve: resolve as (result: unknown) => void, reject })
-    if (!this.#isPlanned) {
-      this.#isPlanned = true
-      setImmediate(async () => await this.#commit())
-    }
-    return await promise
+  #transact<T> (run: () => T): Promise<T> {
+    return this.#file.transact(() => {
+      this.#jobs.readClock()
+      return run()
+    })
   }
 
-  async #commit (): Promise<void> {
-    const problem: unknown = await this.#whenFree('BEGIN IMMEDIATE').then(() => undefined, error => error)
-    const calls = this.#calls
-    this.#calls = []
-    try {
-      if (problem !== undefined) throw problem
-      await this.#runTogether(calls)
-    } catch (error) {
-      for (const { reject } of calls) reject(failure(error, this.#path))
-    }
-    this.#isPlanned = this.#calls.length > 0
-    if (this.#isPlanned) setImmediate(async () => await this.#commit())
+  #passDeadline (id: number): void {
+    const job = this.#nodes.node(id)
+    // An earlier job of this sweep may have cancelled it.
+    if (job === undefined || isFinished(job.state)) return
+    if (job.state === 'delayed') return this.#nodes.move(job, { to: 'ready', delayMs: 0 })
+    this.#jobs.countCrash(id)
+    settle(this.#nodes, job, expiredOutcome(job.attempts, this.#limits.of(job.topic).limits))
   }
 
-  /** Runs calls in the open transaction. A failing call, such as a put on a full disk, is isolated by bisection. */
-  async #runTogether (calls: readonly Call[]): Promise<void> {
-    try {
-      const settlers = calls.map(settlerOf)
-      this.#database!.exec('COMMIT')
-      for (const settle of settlers) settle()
-    } catch (error) {
-      // SQLite rolls back some transactions by itself, such as when the disk is full.
-      if (this.#database?.isTransaction === true) this.#database.exec('ROLLBACK')
-      this.#latestMs = Infinity
-      // After other errors, such as a failed sync, the commit may still take effect.
-      if (!isRejection(error)) throw error
-      if (calls.length === 1) return calls[0]!.reject(failure(error, this.#path))
-      for (const half of [calls.slice(0, calls.length >> 1), calls.slice(calls.length >> 1)]) {
-        await this.#whenFree('BEGIN IMMEDIATE')
-        await this.#runTogether(half)
-      }
-    }
+  #hasRoom (): boolean {
+    if (this.#file.usedBytes <= this.#bytesMax) return true
+    if (this.#file.hasFeatures) this.#nodes.removeExpired()
+    return this.#file.usedBytes <= this.#bytesMax
   }
 
-  /** Runs a statement, and tries again while another process writes. */
-  async #whenFree (sql: string): Promise<void> {
-    const endMs = systemClock.monotonicMs() + this.#timeoutMs
-    for (let failures = 1;; failures++) {
-      if (this.#database === undefined) throw new RingMQError('CLOSED', `${this.#path} is closed`)
-      try {
-        return this.#database.exec(sql)
-      } catch (error) {
-        if (codeOf(error) !== sqliteBusy || systemClock.monotonicMs() > endMs) throw error
-      }
-      await sleep(backOffMs(busyBackOff, failures, cryptoRandom))
-    }
+  #checkRoom (): void {
+    if (this.#hasRoom()) return
+    const message = `the jobs in ${this.#file.path} have reached their limit of ${this.#bytesMax} bytes`
+    throw new RingMQError('QUEUE_FULL', message, { canRetry: true })
   }
-}
-
-/**
- * Runs a call, and returns a function that settles its promise. A call throws a RingMQError only before it has changed
- * anything, so that error does not affect other calls.
- */
-function settlerOf ({ run, resolve, reject }: Call): () => void {
-  try {
-    const result = run()
-    return () => resolve(result)
-  } catch (error) {
-    if (!(error instanceof RingMQError)) throw error
-    return () => reject(error)
-  }
-}
-
-const sqliteBusy = 5
-const sqliteFull = 13
-const sqliteTooBig = 18
-const sqliteConstraint = 19
-/** Returns SQLite's primary result code. The upper bits hold the extended code. */
-const codeOf = (error: unknown): number => ((error as { errcode?: number }).errcode ?? 0) & 0xff
-const isRejection = (error: unknown): boolean => [sqliteFull, sqliteTooBig, sqliteConstraint].includes(codeOf(error))
-
-function failure (error: unknown, path: string): RingMQError {
-  if (error instanceof RingMQError) return error
-  const [code, canRetry] = codeOf(error) === sqliteBusy
-    ? ['UNAVAILABLE', true] as const
-    : codeOf(error) === sqliteFull
-    ? ['QUEUE_FULL', true] as const
-    : ['STORAGE_FAILED', false] as const
-  return new RingMQError(code, `${path}: ${error instanceof Error ? error.message : String(error)}`, {
-    canRetry,
-    cause: error
-  })
 }

@@ -4,14 +4,17 @@ import { cryptoRandom } from '../base/prng.ts'
 import type { Duration } from '../client/arguments.ts'
 import { guarded } from '../client/callbacks.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
-import { errorText } from '../client/errors/error-text.ts'
 import { EventLoopTurns } from '../client/consumer/event-loop-turns.ts'
 import { Lifecycle } from '../client/lifecycle.ts'
+import type { JobScheduleTiming } from '../client/schedule-timing.ts'
 import { sleep } from '../client/timers.ts'
 import { checkedCount, checkedDuration, checkedTopic, checkOptions, type PutOptions } from './arguments.ts'
+import { checkedContent, type Flow, type FlowChild, lastErrorOf, type ScheduledJob } from './feature-arguments.ts'
 import { isolation } from './isolation.ts'
 import type { Job } from './job.ts'
 import { accessTo, JobQueue, type QueueAccess, type StopOptions } from './job-queue.ts'
+import { type ChildStatus, type JobStatus, parsed, parsedStatus, type WaitForOptions } from './job-status.ts'
+import { PermanentError } from './permanent-error.ts'
 import { Reservation } from './reservation.ts'
 import { currentHandler, giveBackMsMax, givenBack, reactMsMax, untilStopped, within } from './stopping.ts'
 import type { Outcome } from './storage.ts'
@@ -34,17 +37,33 @@ export interface TaskRun {
    * up a retry. The handler should return afterwards.
    */
   readonly postpone: (delay: Duration) => Promise<void>
+  /**
+   * Reports how far the job has come, as any JSON value of up to 1 KiB. The latest value is sent in the background, at
+   * most ten times a second.
+   *
+   * @throws RingMQError  MESSAGE_TOO_LARGE; NOT_SUPPORTED
+   */
+  readonly progress: (progress: unknown) => void
+  /**
+   * Returns what has become of the job's children in a flow, in the order in which they were put. Their results are
+   * parsed as JSON.
+   */
+  readonly children: <Result = unknown>() => Promise<Array<ChildStatus<Result, unknown>>>
 }
 
-/** Options of `new Task()`. */
-export interface TaskOptions<T> {
+/** Options of `new Task()`. `T` is the type of its values, and `Result` what its handler returns. */
+export interface TaskOptions<T, Result = unknown> {
   /** The topic of the task's jobs in the queue. */
   readonly topic: string
   /**
-   * Processes one job. The job is deleted when the handler returns, and retried later if it throws. A crash can also
-   * repeat a job, so the handler must be safe to run twice.
+   * Processes one job. The job is complete when the handler returns. It is retried later if the handler throws, or
+   * buried at once for a {@link PermanentError}. A crash can also repeat a job, so the handler must be safe to run
+   * twice.
+   *
+   * If the job was put with `keep` or is a child in a flow, the return value is stored as JSON of at most 64 KiB. If
+   * that fails, `onError` is called, and the job completes with `isResultDropped`.
    */
-  readonly handler: (value: T, run: TaskRun) => unknown
+  readonly handler: (value: T, run: TaskRun) => Result | PromiseLike<Result>
   /** Converts values to job bodies and back; JSON by default. */
   readonly serializer?: Serializer<T> | undefined
   /** How many jobs are processed at the same time; 1 by default. */
@@ -96,7 +115,7 @@ const suspectDelayMs = 5000
  * emails.start()
  * await emails.put({ to: 'anna@example.com' }, { delay: '5m' })
  */
-export class Task<T> {
+export class Task<T, Result = unknown> {
   readonly #queue: JobQueue
   readonly #access: QueueAccess
   readonly #topic: string
@@ -118,7 +137,7 @@ export class Task<T> {
   #workers: Promise<void> | undefined
 
   /** @throws RingMQError  INVALID_ARGUMENT */
-  constructor (queue: JobQueue, options: TaskOptions<T>) {
+  constructor (queue: JobQueue, options: TaskOptions<T, Result>) {
     if (!(queue instanceof JobQueue)) throw invalidArgument('queue', queue, 'a JobQueue')
     checkOptions(options, optionNames)
     const { topic, handler, serializer = json, concurrency = 1, retries = defaultRetries, onError = print } = options ??
@@ -147,6 +166,50 @@ export class Task<T> {
   }
 
   /**
+   * Puts a flow whose root is a job for this value.
+   *
+   * @returns the id of the root
+   *
+   * @example const id = await zip.putFlow('holiday', { keep: '1h', children: photos.map(photo => resize.child(photo))
+   *   })
+   */
+  async putFlow (value: T, options: Omit<Flow, 'topic' | 'body'>): Promise<number> {
+    return await this.#queue.putFlow(this.#jobOf(value, options))
+  }
+
+  /** Describes a job for this value, as one of the `children` of a flow. It puts nothing. */
+  child (value: T, options: Omit<FlowChild, 'topic' | 'body'> = {}): FlowChild {
+    return this.#jobOf(value, options)
+  }
+
+  /**
+   * Creates or replaces a schedule that puts a job for this value, as `queue.setSchedule` does.
+   *
+   * @example await reports.setSchedule('nightly', { format: 'pdf' }, { cron: '0 3 * * *', timeZone: 'Europe/Berlin' })
+   */
+  async setSchedule (
+    name: string,
+    value: T,
+    timing: JobScheduleTiming,
+    options: Omit<ScheduledJob, 'topic' | 'body'> = {}
+  ): Promise<void> {
+    await this.#queue.setSchedule(name, this.#jobOf(value, options), timing)
+  }
+
+  /**
+   * Waits for a job as `queue.waitFor` does, and returns the result as the handler has returned it, by way of JSON.
+   *
+   * @example const { state, result } = await resize.waitFor(await resize.put('cat.png', { keep: '1m' }))
+   */
+  async waitFor (id: number, options: WaitForOptions<unknown> = {}): Promise<JobStatus<Result, unknown>> {
+    const { onProgress } = options
+    const parsing = typeof onProgress === 'function' && {
+      onProgress: (progress: Buffer) => onProgress(parsed(id, 'progress', progress))
+    }
+    return parsedStatus(id, await this.#queue.waitFor(id, { ...options, ...parsing }))
+  }
+
+  /**
    * Starts processing jobs, until the task or its queue is stopped. Programs that only put jobs need not call it.
    *
    * @throws RingMQError  CLOSED if the task was stopped
@@ -170,6 +233,10 @@ export class Task<T> {
 
   async [Symbol.asyncDispose] (): Promise<void> {
     await this.stop()
+  }
+
+  #jobOf<Options extends object> (value: T, options: Options): Options & Pick<FlowChild, 'topic' | 'body'> {
+    return { ...options, topic: this.#topic, body: this.#serializer.serialize(value) }
   }
 
   async #runWorkers (): Promise<void> {
@@ -261,19 +328,26 @@ export class Task<T> {
   async #handle (reservation: Reservation): Promise<Outcome> {
     const { job: stored, signal } = reservation
     const job = { ...stored, attempts: stored.attempts + this.#access.releases.of(stored.id) }
-    const run: TaskRun = { job, signal, postpone: delay => this.#postpone(job, delay) }
+    const run: TaskRun = {
+      job,
+      signal,
+      postpone: delay => this.#postpone(job, delay),
+      progress: progress => this.#progress(reservation, progress),
+      children: () => this.#children(job)
+    }
     const handler = { owners: [this, this.#queue], isRunning: true }
     const call = (): unknown => this.#handler(this.#valueOf(job), run)
     try {
-      await reservation.run(() => currentHandler.run(handler, call), this.#timeoutMs)
-      return { to: 'deleted' }
+      const result = await reservation.run(() => currentHandler.run(handler, call), this.#timeoutMs)
+      // Other jobs' results are not even serialized: handlers may return anything, such as a connection.
+      return job.keepsResult === true ? this.#completion(job, result) : { to: 'deleted' }
     } catch (error) {
       if (reservation.isCut && this.#onError === print) printCut(job)
       else this.#report(error, job)
       if (reservation.isCut) return givenBack
       const failures = stored.attempts - (stored.crashes ?? 0)
-      const text = errorText(error, errorBytesMax)
-      if (failures <= this.#retries) {
+      const text = lastErrorOf(error)
+      if (failures <= this.#retries && !(error instanceof PermanentError)) {
         return { to: 'ready', delayMs: backOffMs(this.#backOff, failures, cryptoRandom), error: text }
       }
       if (reservation.hasHung) this.#report(neverFinished(job.id, job.attempts), job)
@@ -281,6 +355,27 @@ export class Task<T> {
     } finally {
       handler.isRunning = false
     }
+  }
+
+  /** The handler has done its work, so a result that cannot be stored must not make the job run again. */
+  #completion (job: Job, result: unknown): Outcome {
+    try {
+      return { to: 'deleted', result: checkedContent('result', JSON.stringify(result) ?? '') }
+    } catch (cause) {
+      const message = `job ${job.id} is complete, but its result is dropped: ${lastErrorOf(cause)}`
+      this.#report(new RingMQError('RESULT_DROPPED', message, { cause }), job)
+      return { to: 'deleted', isResultDropped: true }
+    }
+  }
+
+  #progress (reservation: Reservation, progress: unknown): void {
+    const bytes = this.#access.checkedProgress(JSON.stringify(progress) ?? 'null')
+    reservation.report({ bytes, onRejected: error => this.#report(error, reservation.job) })
+  }
+
+  async #children<ChildResult> (job: Job): Promise<Array<ChildStatus<ChildResult, unknown>>> {
+    const children = await this.#queue.children(job.id)
+    return children.map(child => ({ ...parsedStatus<ChildResult>(child.id, child), id: child.id, topic: child.topic }))
   }
 
   #valueOf ({ id, topic, body }: Job): T {
@@ -308,9 +403,6 @@ export class Task<T> {
     guarded(this.#onError, failure => print(failure, job))(error, job)
   }
 }
-
-/** Brokers keep no more of an error's text. */
-const errorBytesMax = 256
 
 const neverFinished = (id: number, attempts: number): RingMQError =>
   new RingMQError('TOO_MANY_ATTEMPTS', `job ${id} was started ${attempts} times, and never finished`)

@@ -1,9 +1,9 @@
 /** Takes the steps of a schedule for a storage. */
-import { aheadMsMax, type Position, Timetable } from '../base/timing/timetable.ts'
+import { isAhead, type Position, Timetable } from '../base/timing/timetable.ts'
 import { runKey, schedulesMax, type Timing } from '../base/timing/timing.ts'
 import { RingMQError } from '../client/errors/error.ts'
 import { warnOnce } from '../client/warnings.ts'
-import type { SeenJob } from './storage.ts'
+import type { NodeState } from './flow-rules.ts'
 
 /** The part of a schedule that each step changes. */
 export interface Progression {
@@ -15,7 +15,7 @@ export interface Progression {
 
 /** The jobs of a schedule's topic. */
 export interface Runs {
-  stateOf(id: number): SeenJob['state'] | undefined
+  stateOf(id: number): NodeState | undefined
   /** Puts the schedule's job. @returns its id, or undefined if the unique id is taken */
   put(uniqueId: string): number | undefined
 }
@@ -46,13 +46,13 @@ export function planStep (
   timing: Timing,
   before: Progression,
   nowMs: number,
-  lastRunState: SeenJob['state'] | undefined
+  lastRunState: NodeState | undefined
 ): StepPlan {
   const timetable = new Timetable(timing)
   if (timetable.lacksZone) {
     warnOnce(`this process lacks the time zone ${timing.timeZone}, and ticks by its last UTC offset`, timing.timeZone)
   }
-  if (before.position.sinceMs > nowMs + aheadMsMax) {
+  if (isAhead(before.position, nowMs)) {
     warnOnce('the clock was set back by hours, so schedules restart from now and may repeat ticks', 'schedules ahead')
   }
   const { tickMs, droppedTicks, next } = timetable.step(before.position, nowMs)
@@ -67,7 +67,8 @@ export function planStep (
   }
 }
 
-const isRunning = (state: SeenJob['state'] | undefined): boolean => state !== undefined && state !== 'buried'
+const isRunning = (state: NodeState | undefined): boolean =>
+  state === 'delayed' || state === 'ready' || state === 'reserved'
 
 export const tooManySchedules = (): RingMQError =>
   new RingMQError('QUEUE_FULL', `the storage has its limit of ${schedulesMax} schedules: delete some first`)

@@ -1,19 +1,25 @@
 import t from 'tap'
 import { MemoryStorage } from '../../src/jobs/memory-storage.ts'
 import { conformance } from './conformance.ts'
+import { allFeatures, featureConformance } from './features/conformance.ts'
+import type { FeatureSubject } from './features/kit.ts'
 import { newJob } from './kit.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
-conformance(t, async () => {
+async function start (): Promise<FeatureSubject> {
   const clock = new VirtualClock()
   const storage = new MemoryStorage({ clock })
   return {
     connect: async () => storage,
     advance: async ms => clock.advance(ms),
     putBack: async ms => clock.putBack(ms),
-    isPersistent: false
+    isPersistent: false,
+    wallMs: () => clock.wallMs()
   }
-})
+}
+
+conformance(t, start)
+featureConformance(t, start, allFeatures)
 
 t.test('a full memory refuses jobs until others are deleted', async t => {
   const storage = new MemoryStorage({ bytesMax: 10_000 })

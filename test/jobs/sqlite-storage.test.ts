@@ -1,12 +1,14 @@
 import { DatabaseSync } from 'node:sqlite'
 import { join } from 'node:path'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { SQLiteStorage } from '../../src/jobs/sqlite-storage.ts'
 import { conformance } from './conformance.ts'
+import { allFeatures, featureConformance } from './features/conformance.ts'
+import type { FeatureSubject } from './features/kit.ts'
 import { newJob } from './kit.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
-conformance(t, async t => {
+async function start (t: Test): Promise<FeatureSubject> {
   const clock = new VirtualClock()
   const path = join(t.testdir(), 'jobs.db')
   return {
@@ -17,9 +19,13 @@ conformance(t, async t => {
     },
     advance: async ms => clock.advance(ms),
     putBack: async ms => clock.putBack(ms),
-    isPersistent: true
+    isPersistent: true,
+    wallMs: () => clock.wallMs()
   }
-}, 20)
+}
+
+conformance(t, start, 20)
+featureConformance(t, start, allFeatures)
 
 t.test('a clock that was put back between two starts', async t => {
   const clock = new VirtualClock()
@@ -134,7 +140,7 @@ t.test('files that cannot be used are named', async t => {
     await t.rejects(new SQLiteStorage({ path }).open(), { code: 'STORAGE_FAILED', message: new RegExp(path) })
   }
   const path = join(folder, 'newer.db')
-  new DatabaseSync(path).exec("CREATE TABLE ringmq_schema (version, prefix); INSERT INTO ringmq_schema VALUES (2, '')")
+  new DatabaseSync(path).exec("CREATE TABLE ringmq_schema (version, prefix); INSERT INTO ringmq_schema VALUES (3, '')")
   await t.rejects(new SQLiteStorage({ path }).open(), { code: 'STORAGE_FAILED', message: /newer/ })
   t.throws(() => new SQLiteStorage({ path: '' }), { code: 'INVALID_ARGUMENT' })
   t.throws(() => new SQLiteStorage({ path, flush: 'never' as 'os' }), { code: 'INVALID_ARGUMENT' })

@@ -30,6 +30,7 @@ export type RingMQErrorCode =
   'NOT_FOUND' |
   'NOT_RESERVED' |
   'TOO_MANY_ATTEMPTS' |
+  'RESULT_DROPPED' |
   'QUEUE_FULL' |
   'NOT_SUPPORTED' |
   'UNAVAILABLE' |
@@ -81,6 +82,7 @@ export type RingMQErrorCode =
  * | `NOT_FOUND` | the job does not exist, or is in a different state |
  * | `NOT_RESERVED` | the job's time to run (TTR) expired, so another worker may have it |
  * | `TOO_MANY_ATTEMPTS` | a job was started repeatedly, but never finished or failed |
+ * | `RESULT_DROPPED` | a job is complete, but its handler's return value is too large or cannot be written as JSON |
  * | `QUEUE_FULL` | the storage accepts no more jobs |
  * | `NOT_SUPPORTED` | the job storage lacks the feature, which the message names |
  * | `UNAVAILABLE` | the storage is currently unreachable |

@@ -12,12 +12,25 @@ const suites = { results, flows, limits, schedules }
 export type Feature = keyof typeof suites
 export const allFeatures = Object.keys(suites) as readonly Feature[]
 
-/** Each way in which a program can use a feature. */
+const job = { topic: 'a', body: '' }
+/** The ways in which a program can use a feature. */
 const uses: Readonly<Record<Feature, ReadonlyArray<(queue: JobQueue) => Promise<unknown>>>> = {
-  results: [],
-  flows: [],
-  limits: [],
-  schedules: []
+  results: [
+    queue => queue.putBatch([job, { ...job, keep: '1h' }]),
+    queue => queue.status(1),
+    queue => queue.waitFor(1)
+  ],
+  flows: [queue => queue.putFlow({ ...job, children: [job] }), queue => queue.children(1)],
+  limits: [
+    queue => queue.putBatch([job, { ...job, key: 'anna' }]),
+    queue => queue.setLimits('a', { concurrency: 1 }),
+    queue => queue.limits('a')
+  ],
+  schedules: [
+    queue => queue.setSchedule('report', job, { every: '1h' }),
+    queue => queue.deleteSchedule('report'),
+    queue => queue.listSchedules()
+  ]
 }
 
 export function featureConformance (
@@ -41,6 +54,11 @@ export function featureConformance (
       for (const use of uses[feature]) {
         await t.rejects(use(queue), { code: 'NOT_SUPPORTED', message: new RegExp(feature) })
       }
+    }
+    if (missing.includes('limits')) {
+      const keyed = { ...job, key: 'anna' }
+      await t.rejects(queue.putFlow({ ...job, children: [keyed] }), { code: 'NOT_SUPPORTED' })
+      await t.rejects(queue.setSchedule('report', keyed, { every: '1h' }), { code: 'NOT_SUPPORTED' })
     }
     t.strictSame(await storage.counts(), new Map())
     if (features.includes('schedules')) t.strictSame(await storage.listSchedules(), [])

@@ -1,0 +1,141 @@
+/**
+ * Picks jobs by their keys and within the limits of their topics, for storages that read their jobs synchronously. The
+ * ready jobs of one key form a lane. Jobs without a key have the empty one.
+ */
+import { Heap, type HeapItem, isBefore } from '../base/collections/heap.ts'
+import { RingMQError } from '../client/errors/error.ts'
+import { limitedTopicsMax } from './bounds.ts'
+import { expiredText, type Outcome } from './storage.ts'
+import type { StoredLimits } from './storage-features.ts'
+
+export interface Lane {
+  readonly key: string
+  /** The priority of its first job. */
+  readonly priority: number
+  /** It increases each time that a lane of the topic is served or created. */
+  readonly served: number
+}
+
+/** A topic, as one claim sees it. */
+export interface FairTopic {
+  readonly limits: StoredLimits
+  /** The tokens in the topic's bucket. */
+  readonly tokens: number
+  /** The number of reservations of each key that has any. */
+  readonly reserved: ReadonlyMap<string, number>
+  /** Returns at least the first `count` lanes by priority and then by `served`, in any order. */
+  lanes(count: number): Iterable<Lane>
+  /** Returns the first job of a lane, with its priority as the rank. */
+  head(key: string): HeapItem | undefined
+  /** Reserves that job, and records that its lane was served. */
+  reserve(id: number, key: string): void
+}
+
+/** Reserves up to `count` jobs. @returns how many it took from each topic */
+export function claimFairly (topics: readonly FairTopic[], count: number): number[] {
+  const pickers = topics.map(topic => new Picker(topic, count))
+  for (let left = count; left > 0; left--) {
+    let best: Picker | undefined
+    for (const picker of pickers) {
+      if (picker.next !== undefined && (best === undefined || isBefore(picker.next, best.next!))) best = picker
+    }
+    if (best === undefined) break
+    best.take()
+  }
+  return pickers.map(({ taken }) => taken)
+}
+
+/** Its rank is the priority, its subrank the number of reservations, and its id the time when it was served. */
+interface Candidate extends HeapItem {
+  readonly key: string
+  readonly subrank: number
+}
+
+/** Lanes that the current claim has served go behind all others. */
+const servedNow = 2 ** 52
+
+class Picker {
+  /** The job that {@link take} reserves; undefined if the topic has none, or is at a limit. */
+  next: HeapItem | undefined
+  taken = 0
+  readonly #topic: FairTopic
+  readonly #takenMax: number
+  readonly #candidates = new Heap<Candidate>()
+
+  constructor (topic: FairTopic, count: number) {
+    const { limits: { concurrency = Infinity }, reserved, tokens } = topic
+    this.#topic = topic
+    this.#takenMax = Math.min(count, Math.floor(tokens), reserved.values().reduce((free, n) => free - n, concurrency))
+    if (this.#takenMax <= 0) return
+    // These include enough lanes without reservations, and each of those goes before any lane that is left out.
+    for (const { key, priority, served } of topic.lanes(reserved.size + this.#takenMax)) {
+      this.#add({ key, rank: priority, subrank: reserved.get(key) ?? 0, id: served })
+    }
+    this.#look()
+  }
+
+  take (): void {
+    const lane = this.#candidates.first!
+    this.#candidates.remove(lane)
+    this.#topic.reserve(this.next!.id, lane.key)
+    this.next = undefined
+    if (++this.taken === this.#takenMax) return
+    const head = this.#topic.head(lane.key)
+    if (head !== undefined) {
+      this.#add({ key: lane.key, rank: head.rank, subrank: lane.subrank + 1, id: servedNow + this.taken })
+    }
+    this.#look()
+  }
+
+  #add (lane: Candidate): void {
+    if (lane.subrank < (this.#topic.limits.keyConcurrency ?? Infinity)) this.#candidates.add(lane)
+  }
+
+  #look (): void {
+    const lane = this.#candidates.first
+    this.next = lane === undefined ? undefined : this.#topic.head(lane.key)
+  }
+}
+
+/** The limits of a topic, with the tokens that its bucket had at a certain time. */
+export interface Limited {
+  readonly limits: StoredLimits
+  readonly tokens: number
+  readonly atMs: number
+}
+
+export const unlimited: Limited = { limits: {}, tokens: 0, atMs: 0 }
+
+export function tokensAt ({ limits: { rate, perMs, burst }, tokens, atMs }: Limited, nowMs: number): number {
+  return rate === undefined ? Infinity : Math.min(burst!, tokens + Math.max(0, nowMs - atMs) * rate / perMs!)
+}
+
+/** Returns what replaces a topic's limits. The bucket is not refilled, or each deployment would grant a burst. */
+export const withLimits = (before: Limited, limits: StoredLimits, nowMs: number): Limited => ({
+  limits,
+  tokens: Math.min(limits.burst ?? 0, tokensAt(before, nowMs)),
+  atMs: nowMs
+})
+
+export const hasLimits = (limits: StoredLimits): boolean => Object.values(limits).some(limit => limit !== undefined)
+
+/** Keeps workers that wait for another limit than the rate from claiming at the pace of the rate. */
+const unusedTokensMsMin = 10
+
+/**
+ * Returns the time until the bucket of a topic with ready jobs gains a token. It is finite even for a full bucket,
+ * because the claim that follows a sweep may empty it.
+ */
+export function nextTokenMs (limited: Limited, nowMs: number): number {
+  const { rate, perMs } = limited.limits
+  if (rate === undefined) return Infinity
+  const tokens = tokensAt(limited, nowMs)
+  return Math.max(tokens < 1 ? 1 : unusedTokensMsMin, Math.ceil((1 - tokens % 1) * perMs! / rate))
+}
+
+/** Returns the outcome of a reservation whose TTR has expired. */
+export const expiredOutcome = (attempts: number, { attemptsMax = Infinity }: StoredLimits): Outcome =>
+  attempts >= attemptsMax ? { to: 'buried', error: expiredText } : { to: 'ready', delayMs: 0, error: expiredText }
+
+export const tooManyLimits = (): RingMQError =>
+  new RingMQError('QUEUE_FULL', `${limitedTopicsMax} topics have limits already: remove some, or use keys`)

@@ -1,0 +1,131 @@
+/** The arguments of results, flows, limits and schedules, and their validation. */
+import { jobBounds } from '../base/domain/job-bounds.ts'
+import { problemOfJobs } from '../base/domain/job-options.ts'
+import { scheduleNameProblem, timingProblem } from '../base/timing/timing.ts'
+import { type Duration, durationMs, requireObject } from '../client/arguments.ts'
+import { invalidArgument, RingMQError } from '../client/errors/error.ts'
+import { errorText } from '../client/errors/error-text.ts'
+import { type JobScheduleTiming, timingOf } from '../client/schedule-timing.ts'
+import { bufferOf, checkedCount, checkOptions, type JobToPut, newJob, putOptionNames } from './arguments.ts'
+import { errorBytesMax } from './bounds.ts'
+import type { ChildFailurePolicy, NewFlowJob, NewSchedule, StoredLimits } from './storage-features.ts'
+
+/** A job of a flow below its root. */
+export interface FlowChild extends Omit<JobToPut, 'uniqueId'> {
+  /** The jobs that must finish before this one runs; at most 1,000. */
+  readonly children?: readonly FlowChild[] | undefined
+}
+
+/** A tree of jobs for `queue.putFlow`: at most 10,000 jobs, 24 MiB and 100 levels. */
+export interface Flow extends FlowChild, JobToPut {
+  /**
+   * What happens when a job below the root is buried. With `'fail'`, the default, its ancestors wait and count as
+   * failed until it is kicked. With `'run'`, it has failed for good, and its parent runs without its result.
+   */
+  readonly onChildFailure?: ChildFailurePolicy | undefined
+}
+
+/** The job that a schedule puts at each tick. */
+export interface ScheduledJob extends Omit<JobToPut, 'delay' | 'uniqueId'> {}
+
+/** The limits of a topic, for all its workers together. An omitted limit does not apply. */
+export interface Limits {
+  /** The most jobs that may be reserved at once. */
+  readonly concurrency?: number | undefined
+  /** The most jobs of one `key` that may be reserved at once. Jobs without a key share one. */
+  readonly keyConcurrency?: number | undefined
+  /** The most jobs that may start in each `per`, on average. */
+  readonly rate?: number | undefined
+  /** The period of `rate`, at most a minute; `'1s'` by default. */
+  readonly per?: Duration | undefined
+  /** The most jobs that may start at once after an idle time; `rate` by default. */
+  readonly burst?: number | undefined
+  /** A job that loses its worker or its TTR is buried if it has had this many attempts. */
+  readonly attemptsMax?: number | undefined
+}
+
+const childNames = ['topic', 'body', ...putOptionNames, 'children']
+const scheduledNames = ['topic', 'body', ...putOptionNames.filter(name => name !== 'delay' && name !== 'uniqueId')]
+const limitNames = ['concurrency', 'keyConcurrency', 'rate', 'burst', 'attemptsMax'] as const
+
+const rejection = (problem: string): RingMQError => new RingMQError('INVALID_ARGUMENT', problem)
+
+/** Returns the jobs with children before their parents. */
+export function newFlow (flow: Flow): { jobs: NewFlowJob[], onChildFailure: ChildFailurePolicy } {
+  const jobs: Array<NewFlowJob & { parent?: number | undefined }> = []
+  const add = (job: FlowChild, depth: number): number => {
+    requireObject('a job of a flow', job, "{ topic: 'resize', body: 'cat.png' }")
+    checkOptions(job, depth === 1 ? [...childNames, 'onChildFailure'] : childNames)
+    const { children = [] } = job
+    if (!Array.isArray(children)) throw invalidArgument('children', children, 'a list of jobs')
+    // The walk checks these two bounds itself, because the objects may form a cycle or share their children.
+    const { flowDepthMax, flowJobsMax } = jobBounds
+    if (depth > flowDepthMax) throw rejection(`a flow is more than ${flowDepthMax} jobs deep; split it`)
+    const indexes = Array.from(children, child => add(child, depth + 1))
+    if (jobs.length === flowJobsMax) throw rejection(`a flow has more than ${flowJobsMax} jobs; split it`)
+    for (const index of indexes) jobs[index]!.parent = jobs.length
+    return jobs.push(newJob(job)) - 1
+  }
+  add(flow, 1)
+  const { onChildFailure = 'fail' } = flow
+  if (onChildFailure !== 'fail' && onChildFailure !== 'run') {
+    throw invalidArgument('onChildFailure', onChildFailure, "'fail' or 'run'")
+  }
+  const problem = problemOfJobs(jobs.map(({ body, parent, uniqueId = '' }) => ({ body, parent, ownId: uniqueId })))
+  if (problem !== undefined) throw rejection(problem)
+  return { jobs, onChildFailure }
+}
+
+export function newSchedule (name: string, job: ScheduledJob, options: JobScheduleTiming): NewSchedule {
+  requireObject('job', job, "{ topic: 'cleanup', body: '' }")
+  checkOptions(job, scheduledNames)
+  const timing = timingOf(options, 'jobs')
+  const problem = timingProblem(timing)
+  if (problem !== undefined) throw rejection(problem)
+  const { topic, body, priority, ttrMs, key, keepMs } = newJob(job)
+  return { name: checkedScheduleName(name), job: { topic, body, priority, ttrMs, key, keepMs }, timing }
+}
+
+export function checkedScheduleName (name: unknown): string {
+  if (typeof name !== 'string') throw invalidArgument('name', name, 'a text')
+  const problem = scheduleNameProblem(name)
+  if (problem !== undefined) throw rejection(problem)
+  return name
+}
+
+export function storedLimits (limits: Limits): StoredLimits {
+  requireObject('limits', limits, "{ keyConcurrency: 2, rate: 100, per: '1s' }, or {} for none")
+  checkOptions(limits, [...limitNames, 'per'])
+  const given = limitNames.filter(name => limits[name] !== undefined)
+  const counts = Object.fromEntries(given.map(name => [name, checkedCount(name, limits[name], jobBounds.limitMax)]))
+  const { rate, per, burst = rate } = limits
+  if (rate === undefined) {
+    if (per !== undefined || burst !== undefined) throw rejection('per and burst need a rate')
+    return counts
+  }
+  const perMs = durationMs(per ?? 1000)
+  if (perMs === undefined || perMs < 1 || perMs > jobBounds.ratePeriodMsMax) {
+    throw invalidArgument('per', per, "a duration from 1 ms to '1m'; for a longer period, divide the rate")
+  }
+  return { ...counts, perMs, burst }
+}
+
+/** Returns the limits in the form that `setLimits` takes. */
+export const limitsOf = ({ perMs, ...limits }: StoredLimits): Limits =>
+  perMs === undefined ? limits : { ...limits, per: perMs }
+
+/** @throws RingMQError  INVALID_ARGUMENT; MESSAGE_TOO_LARGE */
+export function checkedContent (name: 'result' | 'progress', content: string | Uint8Array): Buffer {
+  const bytes = bufferOf(name, content)
+  const bytesMax = name === 'result' ? jobBounds.resultBytesMax : jobBounds.progressBytesMax
+  if (name === 'progress' && bytes.length === 0) throw invalidArgument(name, content, 'at least one byte')
+  if (bytes.length <= bytesMax) return bytes
+  throw new RingMQError(
+    'MESSAGE_TOO_LARGE',
+    `the ${name} has ${bytes.length} bytes, and the limit is ${bytesMax}: store it elsewhere, and pass a reference`
+  )
+}
+
+/** Returns the text that a storage keeps as a job's last error. */
+export const lastErrorOf = (error: unknown): string | undefined =>
+  errorText(error, errorBytesMax).toWellFormed() || undefined

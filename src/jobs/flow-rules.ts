@@ -1,0 +1,189 @@
+/**
+ * Decides what an outcome does to a job that keeps its result or belongs to a flow, and to the job's relatives. It
+ * serves storages that change their jobs synchronously and atomically, which can therefore count children instead of
+ * deriving the counts. A job with `keep` outside a flow is treated as a job without relatives.
+ */
+import { resultsBytesMax, resultsMax } from './bounds.ts'
+import type { JobState, Outcome, StoredJob } from './storage.ts'
+import type { ChildFailurePolicy, NewFlowJob, StoredChild, StoredStatus } from './storage-features.ts'
+
+export type Ending = 'done' | 'failed' | 'cancelled'
+export type NodeState = JobState | 'blocked' | Ending
+/** An outcome that leaves its job unfinished. */
+export type Move = Exclude<Outcome, { to: 'deleted' }>
+export type Counter = 'unfinishedChildren' | 'buriedDescendants'
+
+/** A snapshot of a job. In its fields, 0 and the empty text mean none. */
+export interface JobNode extends Readonly<Record<Counter, number>> {
+  readonly id: number
+  readonly topic: string
+  readonly state: NodeState
+  readonly keepMs: number
+  readonly parent: number
+  /** It is set on every job of a flow. */
+  readonly policy: ChildFailurePolicy | ''
+  readonly lastError: string
+}
+
+/** The jobs of a storage. */
+export interface JobNodes<Node extends JobNode> {
+  /** Returns undefined also for a finished job that has expired. */
+  node(id: number): Node | undefined
+  /** Returns the ids in ascending order. */
+  childIds(job: Node): readonly number[]
+  /** Returns the result of a done job, or the progress of a reserved one. */
+  content(job: Node): Pick<StoredStatus, 'result' | 'isResultDropped' | 'progress'>
+  move(job: Node, outcome: Move): void
+  remove(job: Node): void
+  /** Stores the job as finished and pinned: it neither expires nor is evicted. */
+  finish(job: Node, ending: Ending, outcome: Outcome): void
+  /** Lets a finished job expire. The call may be repeated. */
+  unpin(job: Node): void
+  unblock(job: Node): void
+  count(id: number, counter: Counter, change: number): void
+}
+
+export const isFinished = (state: NodeState): state is Ending =>
+  state === 'done' || state === 'failed' || state === 'cancelled'
+
+/** Returns the number of children of each job of a new flow. */
+export function childCounts (jobs: readonly NewFlowJob[]): number[] {
+  const counts = jobs.map(() => 0)
+  for (const { parent } of jobs) if (parent !== undefined) counts[parent]!++
+  return counts
+}
+
+/**
+ * Applies an outcome. The caller has checked the token, so a reserved job's outcome comes from its worker or its TTR.
+ *
+ * @returns false if the job's state does not allow the outcome
+ */
+export function settle<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, outcome: Outcome): boolean {
+  if (isFinished(job.state) || (job.state === 'blocked' && outcome.to !== 'deleted')) return false
+  const ending = endingOf(jobs, job, outcome)
+  if (ending !== undefined) {
+    end(jobs, job, ending, outcome)
+  } else if (outcome.to === 'deleted') {
+    jobs.remove(job)
+  } else {
+    jobs.move(job, outcome)
+    countBuried(jobs, job, Number(outcome.to === 'buried') - Number(job.state === 'buried'))
+  }
+  return true
+}
+
+function endingOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, outcome: Outcome): Ending | undefined {
+  if (outcome.to === 'deleted') {
+    if (job.state === 'reserved') return job.keepMs > 0 || job.policy !== '' ? 'done' : undefined
+    return job.policy === '' ? undefined : 'cancelled'
+  }
+  if (job.parent === 0) return undefined
+  if (jobs.node(job.parent)!.state === 'cancelled') return 'cancelled'
+  return outcome.to === 'buried' && job.policy === 'run' ? 'failed' : undefined
+}
+
+/** The recursion goes up a flow and down again, so twice the depth of a flow bounds it. */
+function end<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, ending: Ending, outcome: Outcome): void {
+  if (job.state === 'buried') countBuried(jobs, job, -1)
+  jobs.finish(job, ending, outcome)
+  if (job.policy === '') return jobs.unpin(job)
+  const children = jobs.childIds(job)
+  if (ending === 'cancelled') {
+    for (const id of children) {
+      const child = jobs.node(id)
+      if (child !== undefined && !isFinished(child.state) && child.state !== 'reserved') {
+        end(jobs, child, ending, outcome)
+      }
+    }
+  }
+  if (job.parent !== 0) {
+    jobs.count(job.parent, 'unfinishedChildren', -1)
+    const parent = jobs.node(job.parent)!
+    if (parent.state !== 'blocked') maybeUnpin(jobs, parent.id)
+    else if (ending === 'cancelled' && job.policy === 'fail') end(jobs, parent, ending, outcome)
+    else if (parent.unfinishedChildren === 0) jobs.unblock(parent)
+  }
+  for (const id of [job.id, ...children]) maybeUnpin(jobs, id)
+}
+
+/** A finished job stays while its parent may read its result, or a reserved child must learn that it was cancelled. */
+function maybeUnpin<Node extends JobNode> (jobs: JobNodes<Node>, id: number): void {
+  const job = jobs.node(id)
+  if (job === undefined || !isFinished(job.state) || job.unfinishedChildren > 0) return
+  const parent = job.parent === 0 ? undefined : jobs.node(job.parent)
+  if (parent === undefined || isFinished(parent.state)) jobs.unpin(job)
+}
+
+function countBuried<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, change: number): void {
+  if (change === 0) return
+  for (let id = job.parent; id !== 0; id = jobs.node(id)?.parent ?? 0) jobs.count(id, 'buriedDescendants', change)
+}
+
+export function statusOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node | undefined): StoredStatus {
+  if (job === undefined) return { state: 'unknown' }
+  const error = job.lastError === '' ? {} : { error: job.lastError }
+  switch (job.state) {
+    case 'done':
+      return { state: 'done', ...jobs.content(job) }
+    case 'cancelled':
+      return { state: 'cancelled' }
+    case 'buried':
+    case 'failed':
+      return { state: job.state, ...error }
+    case 'reserved':
+      return { state: 'pending', ...error, ...jobs.content(job) }
+    case 'delayed':
+    case 'ready':
+      return { state: 'pending', ...error }
+    case 'blocked': {
+      if (job.buriedDescendants === 0) return { state: 'pending' }
+      const children = jobs.childIds(job).values().map(id => jobs.node(id)!)
+      const cause = children.find(child => child.state === 'buried' || child.buriedDescendants > 0)
+      return { ...statusOf(jobs, cause), state: 'failed' }
+    }
+  }
+}
+
+export function childrenOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node | undefined): StoredChild[] {
+  if (job === undefined || job.policy === '' || isFinished(job.state)) return []
+  return jobs.childIds(job).map(id => {
+    const child = jobs.node(id)!
+    return { id, topic: child.topic, ...statusOf(jobs, child) }
+  })
+}
+
+/** The finished jobs of a storage. */
+export interface ResultBudget {
+  /** The limit of the whole storage. Results get a quarter of it, so that they never keep new jobs out. */
+  readonly bytesMax: number
+  totals(): { readonly count: number, readonly bytes: number }
+  /** Removes the unpinned job that expires first. @returns false if there is none */
+  evict(): boolean
+}
+
+const noResult = Buffer.alloc(0)
+
+/** Makes room for one more finished job, and returns what is stored as its result. */
+export function admitResult (budget: ResultBudget, outcome: Outcome): { result: Buffer, isDropped: boolean } {
+  const { result = noResult, isResultDropped = false } = outcome.to === 'deleted' ? outcome : {}
+  const bytesMax = Math.min(resultsBytesMax, budget.bytesMax / 4)
+  const fits = (): boolean => {
+    const { count, bytes } = budget.totals()
+    return count < resultsMax && bytes + result.length + finishedJobBytes <= bytesMax
+  }
+  while (!fits()) {
+    if (result.length > bytesMax || !budget.evict()) {
+      return { result: noResult, isDropped: isResultDropped || result.length > 0 }
+    }
+  }
+  return { result, isDropped: isResultDropped }
+}
+
+/** What a finished job counts in the budget besides its result. */
+export const finishedJobBytes = 500
+
+/** Adds what a worker must know of a job's options. */
+export const withOptions = (
+  job: StoredJob,
+  { key, keepMs, parent }: Pick<JobNode, 'keepMs' | 'parent'> & { readonly key: string }
+): StoredJob => ({ ...job, ...key !== '' && { key }, ...(keepMs > 0 || parent !== 0) && { keepsResult: true } })

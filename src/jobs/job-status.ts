@@ -1,0 +1,53 @@
+/** What has become of a job, as programs see it. Results and progress are bytes for a queue, and values for a task. */
+import type { Duration } from '../client/arguments.ts'
+import { RingMQError } from '../client/errors/error.ts'
+import type { StatusState, StoredStatus } from './storage-features.ts'
+
+/** What has become of a job. */
+export interface JobStatus<Result = Buffer, Progress = Buffer> {
+  readonly state: StatusState
+  /** The result of a `done` job, if it has one. */
+  readonly result?: Result | undefined
+  /** True if the job is `done`, but its result could not be stored: it was too large, or the storage was full. */
+  readonly isResultDropped?: boolean | undefined
+  /** Why a `pending`, `buried` or `failed` job last failed. */
+  readonly error?: string | undefined
+  /** The latest progress of a running job. */
+  readonly progress?: Progress | undefined
+}
+
+/** What has become of a child in a flow. */
+export interface ChildStatus<Result = Buffer, Progress = Buffer> extends JobStatus<Result, Progress> {
+  readonly id: number
+  readonly topic: string
+}
+
+/** Options of `queue.waitFor` and `task.waitFor`. */
+export interface WaitForOptions<Progress = Buffer> {
+  /** How long to wait before the call returns the state `pending`. By default there is no limit. */
+  readonly timeout?: Duration | undefined
+  /** Ends the wait: the call rejects with the signal's reason. */
+  readonly signal?: AbortSignal | undefined
+  /** Called when the job's progress has changed. The storage is polled for it, so some values may be skipped. */
+  readonly onProgress?: ((progress: Progress) => void) | undefined
+}
+
+/** @throws RingMQError  DESERIALIZER_FAILED */
+export function parsed (id: number, name: 'result' | 'progress', bytes: Buffer): unknown {
+  try {
+    return JSON.parse(String(bytes))
+  } catch (cause) {
+    const message = `the ${name} of job ${id} is not JSON; the methods of the queue return its bytes`
+    throw new RingMQError('DESERIALIZER_FAILED', message, { cause })
+  }
+}
+
+/** @throws RingMQError  DESERIALIZER_FAILED */
+export const parsedStatus = <Result>(
+  id: number,
+  { result, progress, ...status }: StoredStatus
+): JobStatus<Result, unknown> => ({
+  ...status,
+  ...result !== undefined && { result: parsed(id, 'result', result) as Result },
+  ...progress !== undefined && { progress: parsed(id, 'progress', progress) }
+})

@@ -1,0 +1,8 @@
+/**
+ * An error that no retry can mend. If a task's handler throws it, the job is buried at once.
+ *
+ * @example throw new PermanentError(`no user has the id ${id}`)
+ */
+export class PermanentError extends Error {
+  override name = 'PermanentError'
+}
