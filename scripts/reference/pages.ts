@@ -90,6 +90,7 @@ const topics: Readonly<Record<string, Topic>> = {
       'JobQueue',
       'JobQueueOptions',
       'Task',
+      'PermanentError',
       'MemoryStorage',
       'SQLiteStorage',
       'RedisStorage',

@@ -7,11 +7,13 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import t, { type Test } from 'tap'
-import { type JobStorage, MySQLStorage, RedisStorage, SQLiteStorage } from '../../../src/jobs/index.ts'
+import { JobQueue, type JobStorage, MySQLStorage, RedisStorage, SQLiteStorage, type SQLiteStorageOptions } from '../../../src/jobs/index.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
+import { newJob } from '../../jobs/kit.ts'
 import { MySQLServer, withoutMySQL } from '../../jobs/mysql-server.ts'
 import { RedisServer, withoutRedis } from '../../jobs/redis-server.ts'
 import { checkJobs, dayMs, type JobIds, work } from './jobs.ts'
+import { openRelease, withoutRelease } from './release.ts'
 
 t.setTimeout(600_000)
 
@@ -52,6 +54,51 @@ t.test('SQLite', async t => {
     const clock = { wallMs: () => Date.now() - shiftMs, monotonicMs: () => performance.now() }
     return new SQLiteStorage({ path, clock })
   })
+})
+
+t.test("the release shares its SQLite file until a feature is used that it would damage", { skip: withoutRelease }, async t => {
+  const release = await import(join(openRelease().root, 'src/jobs/index.ts')) as {
+    readonly SQLiteStorage: new(options: SQLiteStorageOptions) => JobStorage
+  }
+  const job = { topic: 'new', body: '' }
+  const uses: Record<string, (queue: JobQueue) => Promise<unknown>> = {
+    keep: queue => queue.put('new', '', { keep: '1h' }),
+    key: queue => queue.put('new', '', { key: 'anna' }),
+    flow: queue => queue.putFlow({ ...job, children: [job] }),
+    limits: queue => queue.setLimits('new', { concurrency: 1 }),
+    schedule: queue => queue.setSchedule('report', job, { every: '1h' })
+  }
+  const folder = await temporaryFolder(t)
+  for (const [name, use] of Object.entries(uses)) {
+    await t.test(name, async t => {
+      const path = join(folder, `${name}.db`)
+      writeFileSync(path, gunzipSync(stored('library.sqlite.gz')))
+      const clock = { wallMs: () => writtenAtMs + 60_000, monotonicMs: () => performance.now() }
+      const [old, beside] = [new release.SQLiteStorage({ path, clock }), new SQLiteStorage({ path, clock })]
+      for (const storage of [old, beside]) {
+        t.teardown(async () => await storage.close())
+        await storage.open()
+      }
+      await using queue = await new JobQueue({ storage: new SQLiteStorage({ path, clock }) }).start()
+
+      const id = await queue.put('plain', '')
+      const reserved = (await queue.reserve('plain'))!
+      await queue.touch(reserved, { progress: 'half' })
+      await queue.release(reserved, { error: 'no connection', postpone: true })
+      await queue.setLimits('plain', {})
+      await Promise.all([queue.status(id), queue.children(id), queue.listSchedules(), queue.deleteSchedule('report')])
+      await t.rejects(queue.setSchedule('report', job, { cron: 'never' }))
+      t.same(await work(old, 'plain', 1), [id], 'errors, progress, reads and rejected calls change nothing for it')
+      t.match(await beside.find(ids['sqlite']!['mail']!.ready), { state: 'ready' })
+
+      await use(queue)
+      const refusal = { code: 'STORAGE_FAILED', message: /newer version of ringmq: upgrade this program/ }
+      await t.rejects(old.claim(['mail'], 1, 'old'), refusal)
+      await t.rejects(old.finish({ id: ids['sqlite']!['mail']!.ready, topic: 'mail' }, undefined, { to: 'deleted' }), refusal)
+      await t.rejects(old.put([newJob('new')]), refusal)
+      await checkJobs(t, beside, 'mail', ids['sqlite']!['mail']!)
+    })
+  }
 })
 
 t.test('MySQL', { skip: withoutMySQL ?? false }, async t => {

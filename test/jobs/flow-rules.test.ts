@@ -1,0 +1,116 @@
+/** Random flows with keys and limits, in memory and in SQLite side by side, and the budget of their results. */
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { DatabaseSync } from 'node:sqlite'
+import t from 'tap'
+import { MemoryStorage } from '../../src/jobs/memory-storage.ts'
+import { SQLiteStorage } from '../../src/jobs/sqlite-storage.ts'
+import type { JobStorage, Outcome } from '../../src/jobs/storage.ts'
+import fc from '../properties.ts'
+import { deleted, end, type FullStorage, hourMs, kicked, resultOf, take } from './features/kit.ts'
+import { claim, newJob } from './kit.ts'
+import { VirtualClock } from './virtual-clock.ts'
+
+const topics = ['a', 'b']
+const anyJob = fc.record({
+  topic: fc.constantFrom(...topics),
+  key: fc.constantFrom(undefined, 'anna', 'ben'),
+  keepMs: fc.constantFrom(undefined, 90_000),
+  delayMs: fc.constantFrom(0, 0, 0, 30_000),
+  priority: fc.nat(1),
+  distance: fc.integer({ min: 1, max: 3 })
+})
+const outcomes: readonly Outcome[] = [resultOf('result'), deleted, kicked, { to: 'buried', error: 'broken' }]
+const anyStep = fc.record({
+  kind: fc.constantFrom('claim', 'claim', 'finish', 'finish', 'finish', 'move', 'advance'),
+  index: fc.nat(99),
+  outcome: fc.constantFrom(...outcomes)
+})
+
+t.test('no parent is claimed early, no flow is stuck, and nothing is left over', async t => {
+  const path = join(t.testdir(), 'jobs.db')
+  const clock = new VirtualClock()
+  const storages = [new MemoryStorage({ clock, bytesMax: 100_000 }), new SQLiteStorage({ path, clock, flush: 'os' })]
+  const both = async <T>(call: (storage: MemoryStorage | SQLiteStorage) => Promise<T>): Promise<T> => {
+    const [first, second] = await Promise.all(storages.map(call))
+    assert.deepEqual(first, second)
+    return first!
+  }
+  await both(storage => storage.open())
+  await both(storage => storage.setLimits('a', { keyConcurrency: 1, attemptsMax: 2 }))
+  let claims = 0
+  const anyFlow = fc.array(anyJob, { minLength: 2, maxLength: 8 })
+  const anyCase = [anyFlow, fc.constantFrom('fail', 'run'), fc.array(anyStep, { minLength: 8, maxLength: 25 })] as const
+  await fc.assert(
+    fc.asyncProperty(...anyCase, async (shape, policy, steps) => {
+      const flow = shape.map(({ topic, distance, ...options }, index) => ({
+        ...newJob(topic, options),
+        parent: index === shape.length - 1 ? undefined : Math.min(index + distance, shape.length - 1)
+      }))
+      const firstId = await both(storage => storage.putFlow(flow, policy)) - flow.length + 1
+      const jobs = flow.map(({ topic }, index) => ({ id: firstId + index, topic }))
+      const tokens = new Map<number, string>()
+      const claimAll = async (): Promise<number[]> => {
+        const token = `token-${++claims}`
+        // Keys that are equal in all respects may be served in any order.
+        const ids = await both(async storage => (await claim(storage, topics, 9, token)).map(({ id }) => id).sort())
+        for (const id of ids) {
+          tokens.set(id, token)
+          const children = await both(storage => storage.children(id))
+          assert.equal(children.length, flow.filter(({ parent }) => parent === id - firstId).length)
+          const allowed = policy === 'fail' ? ['done'] : ['done', 'failed', 'cancelled']
+          for (const child of children) assert(allowed.includes(child.state) && !await storages[0]!.find(child.id))
+        }
+        return ids
+      }
+      for (const { kind, index, outcome } of steps) {
+        const job = jobs[index % jobs.length]!
+        if (kind === 'claim') await claimAll()
+        else if (kind === 'advance') clock.advance(60_001)
+        else await both(storage => storage.finish(job, kind === 'move' ? undefined : tokens.get(job.id) ?? '', outcome))
+        await both(storage => Promise.all([storage.counts(), ...jobs.map(({ id }) => storage.status(id))]))
+      }
+      for (let round = 0; (await both(storage => storage.counts())).size > 0; round++) {
+        assert(round <= flow.length, 'each round finishes a job')
+        clock.advance(60_001)
+        await both(storage => storage.sweep(topics).then(() => {}))
+        await both(storage => Promise.all(jobs.map(job => storage.finish(job, undefined, kicked))))
+        for (const id of await claimAll()) {
+          await both(storage => storage.finish(jobs[id - firstId]!, tokens.get(id), deleted))
+        }
+      }
+    }),
+    { numRuns: 25 }
+  )
+
+  clock.advance(hourMs)
+  await both(storage => storage.sweep(topics))
+  using database = new DatabaseSync(path)
+  for (const table of ['jobs', 'bodies', 'ringmq_lanes']) {
+    t.same(database.prepare(`SELECT * FROM ${table}`).all(), [], table)
+  }
+  t.same(database.prepare('SELECT * FROM ringmq_finished').all(), [{ count: 0, bytes: 0 }])
+  await t.rejects(storages[0]!.put([newJob('a', { body: Buffer.alloc(100_000 - 299) })]), { code: 'QUEUE_FULL' })
+  await t.resolves(storages[0]!.put([newJob('a', { body: Buffer.alloc(100_000 - 300) })]), 'all memory is free again')
+})
+
+for (const name of ['memory', 'SQLite']) {
+  t.test(`results beyond the budget evict the earliest, but never a child's: ${name}`, async t => {
+    const bytesMax = 400_000
+    const storage = (name === 'memory'
+      ? new MemoryStorage({ bytesMax })
+      : new SQLiteStorage({ path: join(t.testdir(), 'jobs.db'), bytesMax, flush: 'os' })) as JobStorage as FullStorage
+    await storage.open()
+    const completeAll = async (): Promise<void> => {
+      for (const job of await take(storage, 'a', 9)) await end(storage, job, resultOf('x'.repeat(40_000)))
+    }
+    const ids = await storage.put([2, 1, 3].map(hours => newJob('a', { keepMs: hours * hourMs })))
+    await completeAll()
+    const states = await Promise.all(ids.map(async id => (await storage.status(id)).state))
+    t.strictSame(states, ['done', 'unknown', 'done'])
+    const root = await storage.putFlow([...[1, 2, 3].map(() => ({ ...newJob('a'), parent: 3 })), newJob('b')], 'fail')
+    await completeAll()
+    const children = await storage.children(root)
+    t.strictSame(children.map(child => child.result?.length ?? child.isResultDropped), [40_000, 40_000, true])
+  })
+}

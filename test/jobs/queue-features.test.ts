@@ -1,0 +1,223 @@
+/** Results, flows, limits and schedules as programs use them, on the storage in memory. */
+import t from 'tap'
+import {
+  type Flow,
+  type FlowChild,
+  JobQueue,
+  type JobStorage,
+  MemoryStorage,
+  PermanentError,
+  RingMQError,
+  Task
+} from '../../src/jobs/index.ts'
+import { until } from '../until.ts'
+import { featureConformance } from './features/conformance.ts'
+import { VirtualClock } from './virtual-clock.ts'
+
+const ignore = (): void => {}
+
+// A program's own storage, which was written before the optional features.
+featureConformance(t, async () => {
+  const memory = new MemoryStorage()
+  const methods = ['open', 'close', 'put', 'claim', 'finish', 'extend', 'sweep', 'find', 'first', 'counts'] as const
+  const storage = { isShared: false, ...Object.fromEntries(methods.map(name => [name, memory[name].bind(memory)])) }
+  const rest = { advance: async () => {}, putBack: async () => {}, isPersistent: false, wallMs: Date.now }
+  return { connect: async () => storage as JobStorage, ...rest }
+}, [])
+
+t.test("a handler's progress and return value reach whoever waits, before or after", async t => {
+  await using queue = await new JobQueue().start()
+  const seen = Promise.withResolvers<unknown>()
+  const sum = new Task(queue, {
+    topic: 'sums',
+    handler: async (numbers: number[], { progress }) => {
+      t.throws(() => progress('x'.repeat(1024)), { code: 'MESSAGE_TOO_LARGE' })
+      for (const done of numbers.keys()) progress({ done })
+      await seen.promise
+      return { sum: numbers.reduce((a, b) => a + b, 0) }
+    }
+  })
+  const id = await sum.put([1, 2, 3], { keep: '1m' })
+  t.strictSame(await sum.waitFor(id, { timeout: 0 }), { state: 'pending' })
+  sum.start()
+  const { state, result } = await sum.waitFor(id, { onProgress: seen.resolve })
+  t.strictSame([state, result?.sum, await seen.promise], ['done', 6, { done: 2 }])
+  t.strictSame(await queue.waitFor(id), { state: 'done', result: Buffer.from('{"sum":6}') })
+})
+
+t.test('a handler may return anything: only a result that is kept is serialized, and never fails its job', async t => {
+  await using queue = await new JobQueue().start()
+  const cycle: Record<string, unknown> = {}
+  cycle['self'] = cycle
+  let serialized = 0
+  const values = [cycle, 1n, 'x'.repeat(70_000), { toJSON: () => ++serialized }, undefined]
+  const errors: unknown[] = []
+  const task = new Task(queue, { topic: 'a', handler: (i: number) => values[i], onError: error => errors.push(error) })
+  task.start()
+  for (const index of values.keys()) await task.put(index)
+  await until(async () => (await queue.allStats()).size === 0)
+  t.strictSame([errors, serialized], [[], 0])
+
+  const statuses = []
+  for (const index of values.keys()) statuses.push(await task.waitFor(await task.put(index, { keep: '1m' })))
+  const dropped = { state: 'done', isResultDropped: true }
+  t.strictSame(statuses, [dropped, dropped, dropped, { state: 'done', result: 1 }, { state: 'done' }])
+  t.match(errors, [/circular/, /BigInt/, /70002 bytes/].map(message => ({ code: 'RESULT_DROPPED', message })))
+})
+
+t.test('a permanent error skips the retries and fails the flow, until the child is kicked', async t => {
+  await using queue = await new JobQueue().start()
+  let isMended = false
+  const double = new Task(queue, {
+    topic: 'double',
+    onError: ignore,
+    handler: (value: number) => {
+      if (value === 2 && !isMended) throw new PermanentError('two is not allowed')
+      return 2 * value
+    }
+  })
+  const sum = new Task(queue, {
+    topic: 'sum',
+    handler: async (_: null, { children }) => (await children<number>()).map(({ result }) => result).join('+')
+  })
+  for (const task of [double, sum]) task.start()
+  const id = await sum.putFlow(null, { keep: '1m', children: [1, 2, 3].map(value => double.child(value)) })
+  t.strictSame(await sum.waitFor(id), { state: 'failed', error: 'PermanentError: two is not allowed' })
+  t.match(await queue.peekNext('double', 'buried'), { attempts: 1, parent: id, lastError: /two is not allowed/ })
+  await t.rejects(queue.kick(id), { code: 'NOT_FOUND' })
+  isMended = true
+  await queue.kickBuried('double', 9)
+  t.strictSame(await sum.waitFor(id), { state: 'done', result: '2+4+6' })
+})
+
+t.test('workers without a task complete, fail, report and cancel', async t => {
+  await using queue = await new JobQueue().start()
+  const id = await queue.putFlow({ topic: 'parent', body: '', keep: '1m', children: [{ topic: 'child', body: '' }] })
+  const waiting = queue.reserve('parent')
+  await queue.release((await queue.reserve('child'))!, { error: new Error('ü'.repeat(500)) })
+  const child = (await queue.reserve('child'))!
+  await queue.touch(child, { progress: 'half' })
+  const { error, progress } = await queue.status(child.id)
+  t.ok(error!.startsWith('Error: üü') && Buffer.byteLength(error!) <= 256)
+  t.equal(String(progress), 'half')
+  await t.rejects(queue.complete(child, Buffer.alloc(65_537)), { code: 'MESSAGE_TOO_LARGE' })
+  await queue.complete(child, 'small')
+  await queue.bury((await waiting)!, { error: 'no space' })
+  t.strictSame(await queue.waitFor(id), { state: 'buried', error: 'no space' })
+  t.match(await queue.children(id), [{ state: 'done', result: Buffer.from('small') }])
+
+  const other = await queue.putFlow({ topic: 'b', body: '', keep: '1m', children: [{ topic: 'b', body: '' }] })
+  await queue.delete(other)
+  t.strictSame([await queue.waitFor(other), await queue.peekNext('b')], [{ state: 'cancelled' }, undefined])
+})
+
+t.test('waiting workers get their jobs when a limit admits them', async t => {
+  await using queue = await new JobQueue().start()
+  await queue.setLimits('rated', { rate: 1, per: '20ms' })
+  t.strictSame(await queue.limits('rated'), { rate: 1, burst: 1, per: 20 })
+  await queue.setLimits('single', { concurrency: 1 })
+  await queue.putBatch(['rated', 'rated', 'rated', 'single', 'single'].map(topic => ({ topic, body: '', ttr: '1h' })))
+  const rated = await Promise.all([1, 2, 3].map(async () => (await queue.reserve('rated'))!))
+  t.strictSame(await queue.deleteBatch(rated), [])
+  const [first, second] = [queue.reserve('single'), queue.reserve('single')]
+  await queue.delete((await first)!)
+  await queue.delete((await second)!)
+})
+
+t.test('a schedule runs in virtual time, also after the clock has jumped ahead and back', async t => {
+  const clock = new VirtualClock()
+  await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
+  const reports = new Task<string>(queue, { topic: 'reports', handler: ignore })
+  await reports.setSchedule('nightly', 'pdf', { cron: '0 3 * * *', timeZone: 'Europe/Berlin', overlap: 'allow' })
+  const dayMs = 86_400_000
+  const runsAfter = async (ms: number): Promise<number> => {
+    clock.advance(ms)
+    return (await queue.stats('reports')).ready
+  }
+  t.strictSame([await runsAfter(0), await runsAfter(dayMs), await runsAfter(100 * dayMs)], [0, 1, 2])
+  t.match(await queue.listSchedules(), [{ name: 'nightly', droppedTicks: 99 }])
+  t.equal(String((await queue.peekNext('reports'))!.body), '"pdf"')
+  clock.putBack(100 * dayMs)
+  t.strictSame([await runsAfter(0), await runsAfter(dayMs)], [2, 3])
+})
+
+t.test('a wait outlasts an outage, and ends with its timeout, its signal or the queue', async t => {
+  const storage = new MemoryStorage()
+  const queue = await new JobQueue({ storage }).start()
+  const id = await queue.put('a', '', { keep: '1m' })
+  const status = storage.status.bind(storage)
+  storage.status = async () => await Promise.reject(new RingMQError('UNAVAILABLE', 'away', { canRetry: true }))
+  await t.rejects(queue.waitFor(id, { timeout: 1 }), { code: 'UNAVAILABLE' })
+  const waiting = queue.waitFor(id)
+  storage.status = status
+  await queue.complete((await queue.reserve('a'))!)
+  t.strictSame(await waiting, { state: 'done' })
+
+  const next = await queue.put('a', '')
+  t.strictSame(await queue.waitFor(next, { timeout: 1 }), { state: 'pending' })
+  const leaving = new AbortController()
+  const [left, stopped] = [queue.waitFor(next, { signal: leaving.signal }), queue.waitFor(next)]
+  leaving.abort(new Error('the request was closed'))
+  await t.rejects(left, { message: 'the request was closed' })
+  await Promise.all([t.rejects(stopped, { code: 'CLOSED' }), queue.stop()])
+})
+
+t.test('a storage that rejects progress does not cost the job its reservation', async t => {
+  const storage = new MemoryStorage()
+  const extend = storage.extend.bind(storage)
+  const touched = Promise.withResolvers<boolean>()
+  storage.extend = async (job, token, progress) => {
+    if (progress !== undefined) throw new RingMQError('NOT_SUPPORTED', 'the brokers are too old')
+    touched.resolve(true)
+    return await extend(job, token)
+  }
+  await using queue = await new JobQueue({ storage }).start()
+  const errors: unknown[] = []
+  const task = new Task<void, boolean>(queue, {
+    topic: 'a',
+    onError: error => errors.push(error),
+    handler: async (_, { progress }) => {
+      progress(1)
+      return await touched.promise
+    }
+  })
+  task.start()
+  t.strictSame(await task.waitFor(await task.put(undefined, { keep: '1m' })), { state: 'done', result: true })
+  t.match(errors, { length: 1, 0: { code: 'NOT_SUPPORTED' } })
+})
+
+t.test('invalid arguments are named, and nothing is stored', async t => {
+  await using queue = await new JobQueue().start()
+  const job = { topic: 'a', body: '' }
+  const withChildren = (count: number, child: FlowChild = job): FlowChild => ({
+    ...job,
+    children: Array(count).fill(child)
+  })
+  const cycle = { ...job, children: [] as FlowChild[] }
+  cycle.children.push(cycle)
+  const flows: ReadonlyArray<[Flow, RegExp]> = [
+    [cycle, /100 jobs deep/],
+    [withChildren(1001), /1001 children/],
+    [withChildren(1000, withChildren(1000)), /more than 10000 jobs/],
+    [withChildren(25, { ...job, body: Buffer.alloc(2 ** 20) }), /24 MiB/],
+    [withChildren(1, { ...job, uniqueId: 'x' } as FlowChild), /only the root/],
+    [withChildren(1, { ...job, onChildFailure: 'run' } as FlowChild), /onChildFailure/],
+    [withChildren(1, null as never), /a job of a flow/],
+    [{ ...job, onChildFailure: 'ignore' as 'run' }, /'fail' or 'run'/]
+  ]
+  const calls: ReadonlyArray<[() => Promise<unknown>, RegExp]> = [
+    ...flows.map(([flow, message]): [() => Promise<unknown>, RegExp] => [() => queue.putFlow(flow), message]),
+    [() => queue.put('a', '', { keep: '8d' }), /keep.*7d/],
+    [() => queue.put('a', '', { key: 'ü'.repeat(101) }), /key.*200 bytes/],
+    [() => queue.setLimits('a', { concurrency: 0 }), /concurrency/],
+    [() => queue.setLimits('a', { per: '1s' }), /need a rate/],
+    [() => queue.setLimits('a', { rate: 1, per: '1h' }), /per/],
+    [() => queue.setSchedule('s', job, { cron: '61 * * * *' }), /cron expression/],
+    [() => queue.setSchedule('s', job, { cron: '@daily', timeZone: 'Europe/Atlantis' }), /Atlantis/],
+    [() => queue.setSchedule('s', job, { every: '10ms' }), /interval/],
+    [() => queue.setSchedule('', job, { every: '1h' }), /name/],
+    [() => queue.setSchedule('s', { ...job, delay: 5 } as typeof job, { every: '1h' }), /delay/]
+  ]
+  for (const [call, message] of calls) await t.rejects(call(), { code: 'INVALID_ARGUMENT', message })
+  t.strictSame([await queue.allStats(), await queue.listSchedules(), await queue.limits('a')], [new Map(), [], {}])
+})
