@@ -1,6 +1,6 @@
 /**
  * What the users of the ageing test do. Each round uses every feature that leaves state behind, with names that are
- * never used again: producers, groups, transactional ids, tubes and topics.
+ * never used again: producers, groups, transactional ids, tubes, keys, schedules and topics.
  */
 import { jobsTopic } from '../../src/base/domain/internal-topics.ts'
 import { addPartitionsToTxn } from '../../src/protocol/apis/add-partitions-to-txn.ts'
@@ -13,6 +13,7 @@ import { halfCommit } from '../../src/protocol/apis/half-commit.ts'
 import { halfPrepare } from '../../src/protocol/apis/half-prepare.ts'
 import { initProducerId } from '../../src/protocol/apis/init-producer-id.ts'
 import { jobFinish } from '../../src/protocol/apis/job-finish.ts'
+import { jobLimits } from '../../src/protocol/apis/job-limits.ts'
 import { jobPut } from '../../src/protocol/apis/job-put.ts'
 import { jobReserve } from '../../src/protocol/apis/job-reserve.ts'
 import { joinGroup } from '../../src/protocol/apis/join-group.ts'
@@ -20,6 +21,8 @@ import { leaveGroup } from '../../src/protocol/apis/leave-group.ts'
 import { listOffsets } from '../../src/protocol/apis/list-offsets.ts'
 import { offsetCommit } from '../../src/protocol/apis/offset-commit.ts'
 import { produce } from '../../src/protocol/apis/produce.ts'
+import { scheduleDelete } from '../../src/protocol/apis/schedule-delete.ts'
+import { scheduleSet } from '../../src/protocol/apis/schedule-set.ts'
 import { syncGroup } from '../../src/protocol/apis/sync-group.ts'
 import { batchBytesOf, nextOffsetOf } from '../../src/record/record-batch.ts'
 import { type BatchInput, buildBatch, type RecordInput } from '../../src/record/records.ts'
@@ -34,11 +37,21 @@ const valueBytes = 1000
 const batchRecords = 20
 const waitingCount = 3
 const transactionalAttribute = 0x10
+const nightly = {
+  cron: '30 2 * * *',
+  timeZone: 'Europe/Berlin',
+  everyMs: 0,
+  offsetMs: 0,
+  windowMs: 60_000,
+  missed: 'once',
+  overlap: 'allow'
+}
 
 const topics = {
   events: {},
   payments: { 'ringmq.dedup': 'content' },
   reminders: { 'ringmq.delay.max': String(60 * weekMs) },
+  reports: {},
   orders: {},
   transfers: {}
 }
@@ -58,9 +71,10 @@ export class Workload {
     this.#machines = machines
     this.#client = new BlockingClient(machines)
     for (const [name, config] of Object.entries(topics)) this.#createTopic(name, config)
+    this.#schedule('nightly')
   }
 
-  /** The values of messages within the default retention of a week, of delayed ones, and of what waits all along. */
+  /** The bytes of messages and results within their retention of a week, of delayed ones, and of what waits all along. */
   get aliveBytes (): number {
     const retained = this.#stored.filter(({ atMs }) => atMs > this.#machines.wallMs - weekMs)
     return retained.reduce((sum, { bytes }) => sum + bytes, 3 * waitingCount * valueBytes)
@@ -94,17 +108,30 @@ export class Workload {
       this.#transact(i % 2 === 0 ? name : 'billing', i % 3 !== 2)
       this.#put(name, this.#values())
       this.#consumeAs(i % 2 === 0 ? name : 'mails')
+      this.#putFlow(name)
+      this.#signal()
     }
+    const leader = this.#client.leader(jobsTopic.name)
+    this.#client.call(leader, jobLimits, 0, { tube: name, keyConcurrency: batchRecords })
     this.#work(name)
+    this.#client.call(leader, jobLimits, 0, { tube: name })
+    this.#schedule(name)
+    for (const topic of ['reports', '']) {
+      this.#client.call(this.#client.leader(topic || jobsTopic.name), scheduleDelete, 0, { topic, name })
+    }
     this.#createTopic(name, {})
     this.#produce(name, this.#values(1))
     this.#client.call(this.#client.anyBroker, deleteTopics, 6, { topics: [{ name }], timeoutMs: 10_000 })
   }
 
-  /** Reads all topics to their ends. Returns how many messages were stored for consumers and have not arrived. */
+  /**
+   * Reads all topics to their ends. Returns how many messages were stored for consumers and have not arrived, plus the
+   * schedules that have not run since the last call.
+   */
   catchUp (): number {
+    const silent = [this.#read('reports'), this.#work('nightly')].filter(runs => runs.length === 0)
     for (const name of Object.keys(topics)) this.#read(name)
-    return this.#unread.size
+    return this.#unread.size + silent.length
   }
 
   #values (count = batchRecords): string[] {
@@ -143,6 +170,35 @@ export class Workload {
     const batch = this.#batch('reminders', values.map(value => ({ value, headers })))
     this.#client.call(this.#client.leader('reminders'), delayedProduce, 0, batch)
     if (delayMs < weekMs) this.#expect(values, delayMs)
+  }
+
+  /** Sets a schedule of messages, and one of jobs whose results are kept. */
+  #schedule (name: string): void {
+    const client = this.#client
+    const schedule = { name, timing: nightly, value: Buffer.from(name) }
+    client.call(client.leader('reports'), scheduleSet, 0, { ...schedule, topic: 'reports' })
+    client.call(client.leader(jobsTopic.name), scheduleSet, 0, {
+      ...schedule,
+      tube: name,
+      ttrMs: 60_000,
+      keepMs: weekMs
+    })
+  }
+
+  /** Holds three messages, of which one is replaced, one released and one expires. */
+  #signal (): void {
+    const [replaced, released, expired, replacement] = this.#values(4) as [string, string, string, string]
+    const send = (value: string | null, headers: Record<string, string | number>): void => {
+      const record = {
+        value,
+        headers: Object.entries(headers).map(([key, text]) => ({ key: `ringmq-delay-${key}`, value: String(text) }))
+      }
+      this.#client.call(this.#client.leader('reminders'), delayedProduce, 0, this.#batch('reminders', [record]))
+    }
+    for (const value of [replaced, released, expired]) send(value, { id: serialOf(value), 'hold-ms': dayMs })
+    send(replacement, { replace: serialOf(replaced), ms: dayMs })
+    send(null, { release: serialOf(released) })
+    this.#expect([replacement, released], dayMs)
   }
 
   /** Stores half messages. Returns a function that commits them. */
@@ -229,7 +285,23 @@ export class Workload {
     this.#client.call(this.#client.leader(jobsTopic.name), jobPut, 0, { jobs })
   }
 
-  /** Reserves and deletes all jobs of a tube. Returns their bodies. */
+  /** Puts a parent with its children. Each has a key of its own, and keeps its result for a week. */
+  #putFlow (tube: string): void {
+    const values = this.#values(4)
+    const jobs = values.map((value, index) => ({
+      tube,
+      priority: 0,
+      ttrMs: 60_000,
+      body: Buffer.from(value),
+      key: serialOf(value),
+      keepMs: weekMs,
+      parent: index === values.length - 1 ? -1 : values.length - 1
+    }))
+    this.#client.call(this.#client.leader(jobsTopic.name), jobPut, 1, { jobs })
+    this.#stored.push({ atMs: this.#machines.wallMs, bytes: values.length * valueBytes })
+  }
+
+  /** Completes all jobs of a tube, with their bodies as their results. Returns the bodies. */
   #work (tube: string): string[] {
     const leader = this.#client.leader(jobsTopic.name)
     const bodies: string[] = []
@@ -238,7 +310,7 @@ export class Workload {
       const { jobs } = this.#client.call(leader, jobReserve, 0, { tubes: [tube], limit: batchRecords, token })
       if (jobs.length === 0) return bodies
       bodies.push(...jobs.map(({ body }) => Buffer.from(body).toString()))
-      this.#client.call(leader, jobFinish, 0, { jobs: jobs.map(({ id }) => ({ id, token, to: 0 })) })
+      this.#client.call(leader, jobFinish, 1, { jobs: jobs.map(({ id, body }) => ({ id, token, to: 0, value: body })) })
     }
   }
 
