@@ -14,6 +14,7 @@ const others = [
   'jobs',
   'waiting-jobs',
   'jobs-library',
+  'job-features',
   'sdk',
   'ordered',
   'startup',

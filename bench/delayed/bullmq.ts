@@ -18,14 +18,23 @@ const workers = 64
 interface Job {
   readonly id: string
   readonly data: { readonly mark: number }
+  getChildrenValues(): Promise<Record<string, unknown>>
+  waitUntilFinished(events: Closable): Promise<unknown>
 }
-interface Queue {
-  add(name: string, data: object): Promise<Job>
+interface Closable {
+  setMaxListeners(count: number): void
+  close(): Promise<void>
+}
+interface FlowProducer extends Closable {
+  add(flow: object): Promise<{ readonly job: Job }>
+}
+interface Queue extends Closable {
+  add(name: string, data: object, options?: object): Promise<Job>
+  upsertJobScheduler(name: string, timing: object, template: object): Promise<unknown>
   addBulk(jobs: ReadonlyArray<{ name: string, data: object, opts: object }>): Promise<readonly Job[]>
   getJobState(id: string): Promise<string>
   remove(id: string): Promise<number>
   getDelayedCount(): Promise<number>
-  close(): Promise<void>
 }
 interface Worker {
   waitUntilReady(): Promise<unknown>
@@ -34,7 +43,9 @@ interface Worker {
 }
 interface Library {
   readonly Queue: new(name: string, options: object) => Queue
-  readonly Worker: new(name: string, handle: (job: Job) => Promise<void>, options: object) => Worker
+  readonly Worker: new(name: string, handle: (job: Job) => Promise<unknown>, options: object) => Worker
+  readonly QueueEvents: new(name: string, options: object) => Closable
+  readonly FlowProducer: new(options: object) => FlowProducer
 }
 
 export async function loadBullmq (): Promise<Library> {

@@ -17,6 +17,7 @@ const benches: Record<string, number> = {
   jobs: 3,
   'waiting-jobs': 1,
   'jobs-library': 2,
+  'job-features': 3,
   sdk: 6,
   ordered: 7,
   'slow-disk': 2,
