@@ -16,7 +16,7 @@ import { type Rows, RowState } from '../../pending/rows.ts'
 import { StoredOutcome, StoredPolicy } from './job-rows.ts'
 import { RowTrees } from './row-trees.ts'
 
-/** What a job means to its parent. A failing job is unfinished too. Rows outside flows have `none`. */
+/** The effect of a job on its parent. A failing job is unfinished too. Rows outside flows have `none`. */
 const Effect = { none: 0, unfinished: 1, failing: 2, finished: 3, cancelling: 4 } as const
 
 const isUnfinished = (effect: number): boolean => effect === Effect.unfinished || effect === Effect.failing
@@ -87,7 +87,8 @@ export class Flows {
 
   /** Call it for each row that was added or changed, before the row is placed. Rows may come in any order. */
   update (row: number): void {
-    if (this.#rows.optional.number(row, 'onChildFailure') === 0) return
+    const { optional } = this.#rows
+    if (!optional.has(row) || optional.number(row, 'onChildFailure') === 0) return
     const before = this.#effects.get(row)
     if (before === Effect.none) this.#enter(row)
     const effect = this.#effectOf(row)

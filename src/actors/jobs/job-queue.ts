@@ -64,7 +64,7 @@ export interface JobsBegin extends Message {
 }
 export type JobEvent = JobsTime | JobsBegin | JobBodiesRead | ClaimOver | JobAgain | RateDue | WaitOver
 
-/** What the broker's metrics show of the queue. */
+/** The queue's figures for the broker's metrics. */
 export interface QueueCounts extends JobCounts {
   readonly resultBytes: number
   readonly droppedResults: number

@@ -14,8 +14,8 @@ import type { Results } from './results.ts'
 import type { Tube, Tubes } from './tubes.ts'
 import type { Waiters } from './waiters.ts'
 
-/** The maximum number of rows that a new leader places in one event loop turn. */
-const rowsPerTurn = 65_536
+/** The maximum number of rows that a new leader places in one event loop turn. A job of a flow takes about 1 µs. */
+const rowsPerTurn = 16_384
 
 export interface PlacementOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>

@@ -68,8 +68,16 @@ export class Waiters {
   }
 
   take (request: WaitJobs, out: Outbox): void {
-    const wait = this.#waitOf(request, out)
-    if (wait === undefined) return
+    const { token, isNew } = request
+    const known = this.#byToken.get(token)
+    if (known === undefined ? !isNew : !isOwnerOf(known, request)) {
+      return reject(request, ErrorCode.FETCH_SESSION_ID_NOT_FOUND, out)
+    }
+    if (known === undefined && this.#byToken.size >= this.#options.jobLimits.waitsMax) {
+      return reject(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
+    }
+    if (isNew && known !== undefined) this.#end(known, out)
+    const wait = this.#byToken.get(token) ?? this.#begin(request)
     this.#respond(wait, out)
     for (const id of request.remove) this.#leave(wait, id)
     if (this.#idCount + request.add.length > this.#options.jobLimits.awaitedJobsMax) {
@@ -132,18 +140,7 @@ export class Waiters {
     this.#idCount = 0
   }
 
-  /** Returns the wait that the request continues or begins, or undefined after rejecting the request. */
-  #waitOf (request: WaitJobs, out: Outbox): Wait | undefined {
-    const { token, isNew, caller } = request
-    const known = this.#byToken.get(token)
-    if (known === undefined ? !isNew : !isOwnerOf(known, request)) {
-      return void reject(request, ErrorCode.FETCH_SESSION_ID_NOT_FOUND, out)
-    }
-    if (!isNew) return known
-    if (known !== undefined) this.#end(known, out)
-    if (this.#byToken.size >= this.#options.jobLimits.waitsMax) {
-      return void reject(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
-    }
+  #begin ({ token, caller }: WaitJobs): Wait {
     const wait: Wait = {
       token,
       caller,

@@ -4,6 +4,7 @@ import { takenBackErrors } from '../../../src/actors/jobs/job-changes.ts'
 import { type JobLimits, jobLimitsOf } from '../../../src/actors/jobs/job-limits.ts'
 import type { JobSettings } from '../../../src/actors/jobs/job-queue.ts'
 import { idleWaitMsMax } from '../../../src/actors/jobs/messages.ts'
+import { spaceLimits } from '../../../src/actors/pending/disk-space.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { schedulesLevel } from '../../../src/base/versions.ts'
 import { expiredText } from '../../../src/jobs/storage.ts'
@@ -94,6 +95,18 @@ t.test('beyond their budget, the results that expire first go, but not those tha
   await complete(jobs, 'y', '1234')
   t.same(await childrenOf(jobs, root), ['completed 1234567', 'completed dropped'])
   t.match(countsOf(jobs), { resultBytes: 9, evictedResults: 2, droppedResults: 1, ready: 1 })
+})
+
+t.test('on a nearly full disk, a job completes without its result', async t => {
+  const jobs = await open(t)
+  const { disk } = jobs.leader
+  disk.capacity = disk.usedBytes + 2 * spaceLimits.floorBytesMin
+  const id = await kept(jobs, 'a')
+  const { token } = await take(jobs, 'a')
+  disk.capacity = disk.usedBytes + spaceLimits.floorBytesMin / 16
+  await jobs.cluster.run(31_000)
+  t.equal(await jobs.finish(id, token, 'deleted', { result: Buffer.from('42') }), true)
+  t.same(await statuses(jobs, id), ['completed dropped'])
 })
 
 t.test('results and progress are limited in size, and progress in total', async t => {

@@ -56,7 +56,8 @@ export async function killAmongFlows (stage: Stage): Promise<string> {
   const problems = history.problems()
   if (problems.length > 0) throw new Error(`of ${count} flows:\n${problems.join('\n')}`)
   const cancelled = flows.filter(({ status }) => status.state === 'cancelled').length
-  return `${flows.length} flows (${cancelled} cancelled) with ${history.jobCount} jobs run: no parent early, none stuck, no result lost; ${workerKills} workers killed`
+  return `${flows.length} flows (${cancelled} cancelled) with ${history.jobCount} jobs run: ` +
+    `no parent early, none stuck, no result lost; ${workerKills} workers killed`
 }
 
 async function runFlows (

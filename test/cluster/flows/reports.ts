@@ -1,4 +1,4 @@
-/** What the workers of flows write: reports to the test, and results that prove which results their parents read. */
+/** The reports that the workers of flows send to the test, and the results that they store. */
 
 /**
  * A job's name is its path, such as `17.0.2`. A run is one execution of a job by a worker.
