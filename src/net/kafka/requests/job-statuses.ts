@@ -29,9 +29,9 @@ export function handleJobWait (
   if (target === undefined) return true
 
   const { gateway } = context
-  // The client then starts over, so an interrupted wait is checked against the new ACLs.
+  // A change of the ACLs need not interrupt the wait, because the leader checks each job again when it responds.
   const end = (): void => gateway.tell<EndWait>(target, { kind: 'end-wait', token, caller })
-  exchange.work = { abandoned: end, stopWaiting: end, interrupt: end, release: () => {} }
+  exchange.work = { abandoned: end, stopWaiting: end, release: () => {} }
   const waitMs = Math.min(Math.max(0, maxWaitMs), waitMsMax)
   const request = { kind: 'wait-jobs', token, isNew, remove: removedIds, add: ids, waitMs, caller } as const
   gateway.call(target, request, waitMs + deadlineMs, reply => {
