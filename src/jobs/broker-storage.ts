@@ -267,10 +267,19 @@ export class BrokerStorage implements JobStorage {
   }
 }
 
+/** The numbers of recent tokens, because hashing the token again for each job of a claim is a tenth of a job's cost. */
+const numbers = new Map<string, number>()
+const numbersMax = 1000
+
 /** Converts a token to the brokers' numeric form: 53 bits of a hash, which makes collisions negligible. */
 function numberOf (token: string): number {
+  const known = numbers.get(token)
+  if (known !== undefined) return known
   const digest = createHash('sha256').update(token).digest()
-  return (digest.readUInt32BE(0) * 2 ** 21 + (digest.readUInt32BE(4) >>> 11)) || 1
+  const number = (digest.readUInt32BE(0) * 2 ** 21 + (digest.readUInt32BE(4) >>> 11)) || 1
+  if (numbers.size === numbersMax) numbers.clear()
+  numbers.set(token, number)
+  return number
 }
 
 /** The errors with which the leader rejects new jobs when it has no capacity for them. */

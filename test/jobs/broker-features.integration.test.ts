@@ -1,8 +1,12 @@
 /** Results, flows and limits through brokers: the conformance tests, and what only the brokers have. */
 import net from 'node:net'
 import t from 'tap'
+import { clusterAt } from '../../src/client/cluster/cluster-options.ts'
+import { Cluster } from '../../src/client/cluster/cluster.ts'
 import { BrokerStorage } from '../../src/jobs/broker-storage.ts'
 import type { NewFlowJob } from '../../src/jobs/storage-features.ts'
+import { jobFind } from '../../src/protocol/apis/job-find.ts'
+import { jobStates } from '../../src/protocol/jobs.ts'
 import { Brokers } from '../broker/brokers.ts'
 import { openBroker } from '../broker/kit.ts'
 import { serveJobs } from '../client/kit.ts'
@@ -83,15 +87,20 @@ t.test('waits and progress outlast a change of the leader', async t => {
   t.strictSame(await waiting, { state: 'done', result: Buffer.from('all') })
 })
 
-t.test('beanstalkd clients see a blocked job as delayed and no done job, and a late delete completes', async t => {
+t.test('older clients see a blocked job as delayed and no done job, and a late delete completes', async t => {
   const jobsPort = await freePort()
   const broker = await openBroker(t, { jobsPort })
   const storage = await openStorage(t, broker.address)
   const client = new LineClient(net.connect(jobsPort, '127.0.0.1'))
   t.teardown(() => client.socket.destroy())
+  const cluster = new Cluster(clusterAt({ brokers: broker.address }))
+  t.teardown(() => cluster.close())
+  const foundStates = async (id: number): Promise<unknown[]> =>
+    (await (await cluster.any()).request(jobFind, 0, { id })).jobs.map(({ state }) => jobStates[state])
   const parent = await storage.putFlow([{ ...newJob('child', { ttrMs: 1 }), parent: 1 }, newJob('parent')], 'fail')
   const child = parent - 1
   t.match(await client.ask(`stats-job ${parent}`), /^state: delayed$/m)
+  t.same(await foundStates(parent), ['delayed'])
   t.match(await client.ask('stats-tube parent'), /^current-jobs-ready: 0\n.*\ncurrent-jobs-delayed: 1$/m)
   for (const command of ['reserve-job', 'kick-job']) t.match(await client.ask(`${command} ${parent}`), /^NOT_FOUND/)
 
@@ -101,6 +110,7 @@ t.test('beanstalkd clients see a blocked job as delayed and no done job, and a l
   t.match(await storage.children(parent), [{ id: child, state: 'done' }])
   for (const command of ['peek', 'stats-job', 'delete']) t.match(await client.ask(`${command} ${child}`), /^NOT_FOUND/)
   t.match(await client.ask(`stats-job ${parent}`), /^state: ready$/m)
+  t.same(await foundStates(child), [])
 })
 
 t.test('older brokers are sent nothing that they would ignore, and other calls go on', async t => {
