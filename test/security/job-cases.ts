@@ -18,7 +18,7 @@ interface Case {
   /** Undefined if anybody may. */
   readonly needs: Right | undefined
   /** The state of the job: by default ready. The client itself holds a reserved job. */
-  readonly job?: 'reserved' | 'buried' | 'delayed'
+  readonly job?: 'reserved' | 'buried' | 'delayed' | 'blocked'
   /** What the response is like with the right, and without. `TUBE` stands for the trial's tube. */
   readonly allowed: RegExp
   readonly denied?: RegExp
@@ -56,6 +56,7 @@ export function responseText ({ errorCode, ...fields }: { readonly errorCode: nu
 const topicDenied = new RegExp(`^${errorName(ErrorCode.TOPIC_AUTHORIZATION_FAILED)} .*:tube:TUBE`)
 const clusterDenied = new RegExp(`^${errorName(ErrorCode.CLUSTER_AUTHORIZATION_FAILED)} `)
 const noJobs = /^NONE .*"jobs":\[\]/
+const unknownJob = /^NONE .*"state":-1,"tube":""/
 const withBody = /^NONE .*"body":"secret"/
 const withoutBody = /^NONE .*"tube":"TUBE".*"body":""/
 const finished = { allowed: /"isDone":true/, denied: /^NONE .*"errorCode":0,"isDone":false/ }
@@ -111,6 +112,20 @@ export const apiCases: readonly ApiCase[] = [
     allowed: /^NONE/,
     denied: topicDenied
   }),
+  api('jobWait', ({ id }) => ({ ids: [id] }), { needs: 'Read', allowed: /"tube":"TUBE"/, denied: unknownJob }),
+  api('jobWait', ({ id, token }) => ({ ids: [id], token, isNew: true, maxWaitMs: 60_000 }), {
+    needs: 'Read',
+    job: 'buried',
+    allowed: /"tube":"TUBE"/,
+    denied: unknownJob
+  }),
+  api('jobChildren', ({ id }) => ({ parents: [id] }), {
+    needs: 'Read',
+    job: 'blocked',
+    allowed: /"tube":"TUBE"/,
+    denied: noJobs
+  }),
+  api('jobLimits', ({ tube }) => ({ tube, concurrency: 1 }), { needs: 'Alter', allowed: /^NONE/, denied: topicDenied }),
   api('whoAmI', () => ({}), { needs: undefined, allowed: /^NONE .*"principal":"User:probe"/ }),
   api('securityStatus', () => ({}), {
     needs: 'cluster Describe',

@@ -71,6 +71,12 @@ export async function putSecret (root: RawClient, tube: string, delayMs = 0): Pr
   return succeeded(await root.call(apis.jobPut, 0, { jobs })).ids[0]!
 }
 
+/** Returns the id of a job with one child in the same tube. */
+export async function putParent (root: RawClient, tube: string): Promise<number> {
+  const job = { tube, priority: 0, ttrMs: 600_000, body: Buffer.from('secret') }
+  return succeeded(await root.call(apis.jobPut, 1, { jobs: [{ ...job, parent: 1 }, job] })).ids[1]!
+}
+
 export function succeeded<Response extends { readonly errorCode: number }> (response: Response): Response {
   if (response.errorCode !== ErrorCode.NONE) throw new Error(errorName(response.errorCode))
   return response

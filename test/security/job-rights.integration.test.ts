@@ -31,6 +31,7 @@ import {
   fixedListener,
   jobLeader,
   portOf,
+  putParent,
   putSecret,
   rootListener,
   securitySuperUsers,
@@ -116,7 +117,13 @@ t.test('each case needs exactly its right', async t => {
     const prepared = await Promise.all([...apiCases, ...commandCases, ...routeCases].map(async one => {
       const token = ++trials
       const tube = `trial-${token}-x`
-      const trial = { tube, token, id: await putSecret(root, tube, one.job === 'delayed' ? 600_000 : 0) }
+      const trial = {
+        tube,
+        token,
+        id: one.job === 'blocked'
+          ? await putParent(root, tube)
+          : await putSecret(root, tube, one.job === 'delayed' ? 600_000 : 0)
+      }
       const attempt = await prepare(one, trial)
       return { one, trial, attempt, before: await stateOf(tube) }
     }))

@@ -38,7 +38,7 @@ export function addJobsCommands (program: Command): void {
     .option('--keep <duration>', 'keep the job with its result for this long after it is done, up to 7d')
   add(
     'put-flow [file]',
-    'put a tree of jobs from a JSON file or stdin, in which each parent waits for its children; prints the id of the root',
+    'put a tree of jobs from a JSON file or stdin, whose parents wait for their children; prints the root id',
     ['put-flow flow.json'],
     async (session, flags, [file]) => await (await import('./jobs-put-command.ts')).putFlow(session, flags, file)
   )
@@ -47,7 +47,7 @@ export function addJobsCommands (program: Command): void {
       '\nA flow looks like this:\n' +
         '  {"tube": "zip", "body": "album 7", "keep": "1h", "children": [{"tube": "resize", "body": "cat.png"}]}\n' +
         'Each job may have priority, delay, ttr, key and keep, as the flags of put. A body that is not a string is ' +
-        'stored as JSON. The root may have ownId, and "onChildFailure": "run" to let parents run after a child is buried.'
+        'stored as JSON. The root may have ownId, and "onChildFailure": "run" to let parents ignore buried children.'
     )
   add(
     'wait <ids...>',
@@ -88,8 +88,8 @@ export function addJobsCommands (program: Command): void {
   )
     .addHelpText(
       'after',
-      '\nWaiting counts the workers that wait for a job of the tube. Blocked jobs wait for their children, failed ones ' +
-        'for a buried descendant, and done ones are kept for their results.'
+      '\nWaiting counts the workers that wait for a job of the tube. Blocked jobs wait for their children, ' +
+        'failed ones for a buried descendant, and done ones are kept for their results.'
     )
   add('peek <job-or-tube>', 'show a job by its id, or the next jobs of a tube, without reserving them', [
     'peek 17',

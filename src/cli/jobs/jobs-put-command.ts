@@ -20,7 +20,7 @@ import { plural } from '../terminal/table.ts'
 const batchJobsMax = 1000
 /** The upper bound of `jobs_max_bytes`: no broker accepts a larger job. */
 const bodyBytesMax = 16 * 2 ** 20
-/** Leaves room for the JSON around the largest bodies of a flow. */
+/** A flow's file is larger than its bodies, because of the JSON around them. */
 const flowFileBytesMax = 64 * 2 ** 20
 
 export async function putJobs (

@@ -4,7 +4,7 @@ import type { ReadOf } from '../../protocol/schema.ts'
 
 export type JobState = typeof jobStates[number]
 export type JobOutcome = NonNullable<typeof jobOutcomes[number]>
-/** What a client that waits for a job is told. Only `pending` lets it wait on. */
+/** The meaning of a job's state for a client that waits for it. The wait goes on only while it is `pending`. */
 export type Verdict = 'pending' | 'done' | 'buried' | 'failed' | 'cancelled' | 'unknown'
 
 export interface JobStatus {

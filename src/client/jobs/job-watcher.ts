@@ -76,8 +76,8 @@ export class JobWatcher {
 
   #join (id: number, waiter: Waiter): void {
     const others = this.#waiters.get(id)
-    if (others !== undefined) return void others.add(waiter)
-    this.#waiters.set(id, new Set<Waiter>().add(waiter))
+    this.#waiters.set(id, (others ?? new Set<Waiter>()).add(waiter))
+    if (others !== undefined) return
     this.#watch?.added.add(id)
     if (this.#isFlushDue) return
     // All ids of this turn share a request.

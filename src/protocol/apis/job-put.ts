@@ -33,7 +33,7 @@ export const jobPut = defineApi({
       keepMs: int64().since(1).or(0),
       /** The index of the job's parent, a later job of this request that waits for it; or -1. */
       parent: int32().since(1).or(-1),
-      /** What a buried child does to its parent, the same for all jobs of a flow. 0 or 1: it fails, 2: it runs. */
+      /** The policy of the job's flow. 0 or 1: a buried child fails its parent, 2: the parent runs anyway. */
       onChildFailure: int8().since(1).or(0)
     })
   },

@@ -49,7 +49,7 @@ export const jobTubes = defineApi({
       failed: int64().tagged(1),
       done: int64().tagged(2),
       limits: struct(tubeLimits).nullable().tagged(3),
-      /** What holds the ready jobs back. 0: nothing, 1: a pause, 2: concurrency, 3: the rate, 4: key concurrency. */
+      /** The limit on the ready jobs. 0: none, 1: a pause, 2: concurrency, 3: the rate, 4: key concurrency. */
       heldBy: int8().tagged(4),
       /** The number of keys that have jobs in the tube, and of those that have reached `keyConcurrency`. */
       keys: int32().tagged(5),

@@ -1,4 +1,4 @@
-/** What the handlers of the job APIs reject before they ask the leader. */
+/** The handlers of the job APIs reject some requests before they ask the leader. */
 import t from 'tap'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { schedulesLevel } from '../../../../src/base/versions.ts'
