@@ -17,6 +17,7 @@ import { addMessageCommands } from './messages/message-program.ts'
 import { addOrderedCommands } from './ordered/ordered-program.ts'
 import { addProfileCommands } from './profiles/profile-program.ts'
 import { addQuotaCommands } from './quota/quota-program.ts'
+import { addScheduleCommands } from './schedule/schedule-program.ts'
 import { addSecurityCommands } from './security/security-program.ts'
 import { addTopCommand } from './top/top-program.ts'
 import { addTopicCommands } from './topic/topic-program.ts'
@@ -36,6 +37,7 @@ export function buildProgram (): Command {
   addDlqCommands(program)
   addTransactionCommands(program)
   addJobsCommands(program)
+  addScheduleCommands(program)
   addTopCommand(program)
   addAlertsCommands(program)
   addSecurityCommands(program)

@@ -102,6 +102,10 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
     /^alerts unsilence /,
     async () => ({ '3f9c2a71b0de': (await sdk.admin().createSilence({ durationMs: 3_600_000 })).id })
   ],
+  [/^schedule (list|delete) /, async () => {
+    await run('schedule set report --topic reports --every 1d')
+    await run('schedule set sweep --tube cleanup --every 1d')
+  }],
   [/^transactions describe /, async () => await openTransaction('billing-1')],
   [/^jobs wait /, async () => {
     const id = (await run('jobs put exports invoices --keep 1h --priority 0')).stdout.trim()

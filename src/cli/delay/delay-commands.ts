@@ -14,6 +14,7 @@ import { type ClientFlags, requireTopic, type Session } from '../client-session.
 import { timelineOf } from '../../client/delayed/delayed-timeline.ts'
 import { messageAsText, messagesAsText, partitionsAsText, topicsAsText } from './delay-view.ts'
 import { CliError, exitCode } from '../failure.ts'
+import { parseHeader } from '../terminal/headers.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { parseMoment, parseSpan, reject } from '../terminal/times.ts'
@@ -70,7 +71,7 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
   if (number === 0) reject('--level', level!, `1 to 18, or one of ${delayLevels.join(', ')}`)
   const atMs = at === undefined ? undefined : parseMoment('--at', at)
   const afterMs = after === undefined ? undefined : parseDelay(after)
-  const message = { topic, value, key, headers: Object.fromEntries((flags.header ?? []).map(headerOf)) }
+  const message = { topic, value, key, headers: Object.fromEntries((flags.header ?? []).map(parseHeader)) }
   const options = conditionsOf(flags)
 
   const { producer } = await open(session)
@@ -111,11 +112,6 @@ function conditionsOf (flags: DelayFlags): DelayConditions {
 function parseDelay (text: string, flag = '--after'): number {
   const ms = parseSpan(flag, text)
   return Number.isSafeInteger(ms) ? ms : reject(flag, text, 'a duration up to the topic setting ringmq.delay.max')
-}
-
-function headerOf (text: string): [name: string, value: string] {
-  const at = text.indexOf('=')
-  return at < 1 ? reject('--header', text, 'NAME=VALUE') : [text.slice(0, at), text.slice(at + 1)]
 }
 
 export async function queryDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {

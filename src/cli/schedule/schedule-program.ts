@@ -1,0 +1,53 @@
+/** Defines the `ringmq schedule` commands, with their flags and help. */
+import type { Command } from 'commander'
+import { addClientGroup } from '../client-command.ts'
+import { collect } from '../client-session.ts'
+
+export function addScheduleCommands (program: Command): void {
+  const add = addClientGroup(
+    program,
+    'schedule',
+    'send a message or put a job at regular times',
+    () => import('./schedule-commands.ts')
+  )
+
+  add('set <name>', 'create or replace a schedule; prints its next runs', [
+    "set report --topic reports --cron '0 9 * * MON-FRI' --time-zone Europe/Berlin --message go",
+    'set sweep --tube cleanup --every 5m --message go'
+  ], commands => commands.setSchedule)
+    .option('--topic <name>', 'send a message to this topic at each tick')
+    .option('--tube <name>', 'put a job into this tube at each tick')
+    .option('--message <text>', 'text of the message or job (default: empty)')
+    .option('--cron <expression>', 'minute, hour, day, month and weekday, in quotes; or seconds first; or @daily')
+    .option('--time-zone <name>', 'time zone of --cron, such as Europe/Berlin (default: UTC)')
+    .option('--every <duration>', 'interval such as 5m; it ticks at its multiples since 1970')
+    .option('--every-offset <duration>', 'shifts the ticks of --every: 10m with 1h ticks at ten past each hour')
+    .option('--window <duration>', 'after an outage, every tick runs that is less late than this (default: 1m)')
+    .option('--missed <policy>', 'older ticks merge into one run (once) or are dropped (skip) (default: once)')
+    .option('--key <text>', 'key of the message, or tenant of the job')
+    .option('--partition <index>', 'for a topic: partition of the schedule and its messages (default: 0)')
+    .option('--header <name=value>', 'for a topic: a header; repeat it for more', collect)
+    .option('--overlap <policy>', 'for a tube: skip a tick while the last job is unfinished, or allow (default: skip)')
+    .option('--priority <n>', 'for a tube: the job with the smallest number goes first (default: 1024)')
+    .option('--ttr <duration>', 'for a tube: how long a worker may hold the job (default: 60s)')
+    .option('--keep <duration>', 'for a tube: keep each job with its result for this long, up to 7d')
+    .addHelpText('after', '\nSetting the same timing again loses and repeats no run.')
+  add(
+    'list',
+    'list schedules with their next and last runs',
+    ['list', 'list --topic reports', 'list --tube cleanup --json'],
+    commands => commands.listSchedules
+  )
+    .option('--topic <name>', 'only the schedules of this topic')
+    .option('--tube <name>', 'only the schedules of this tube')
+    .addHelpText('after', "\nTimes are in each schedule's time zone. Dropped ticks were missed, or overlapped a run.")
+  add(
+    'delete <name>',
+    'delete a schedule; its earlier runs stay',
+    ['delete report --topic reports', 'delete sweep --tube cleanup'],
+    commands => commands.deleteSchedule
+  )
+    .option('--topic <name>', 'its topic')
+    .option('--tube <name>', 'its tube')
+    .option('--partition <index>', 'only in this partition of the topic')
+}
