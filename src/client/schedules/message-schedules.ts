@@ -39,13 +39,12 @@ export class MessageSchedules {
   /**
    * The key does not choose the partition: after partitions were added, the next deployment would otherwise create a
    * second schedule beside the first.
-   * @param creates  whether the broker may create the topic, as for a message that is sent now
    */
-  async set (name: string, message: RawMessage, timing: Timing, creates = true): Promise<Schedule> {
+  async set (name: string, message: RawMessage, timing: Timing): Promise<Schedule> {
     return await this.#admit(async () => {
       const { topic, key = null, value, headers = {} } = message
       const partition = namedPartition(message, 'key') ?? 0
-      await this.#partitions('Write', topic, partition, creates)
+      await this.#partitions('Write', topic, partition, true)
       const { schedules } = await this.#request(scheduleSet, 'Write', {
         topic,
         partition,
@@ -91,11 +90,14 @@ export class MessageSchedules {
     })
   }
 
+  async listPartition (topic: string, partition: number): Promise<Schedule[]> {
+    const rows = await allPages(async after => await this.#request(scheduleList, 'Read', { topic, partition, after }))
+    return rows.map(row => describe(topic, partition, row))
+  }
+
   async #listTopic (topic: string): Promise<Schedule[]> {
-    return await inEach(await this.#partitions('Read', topic, undefined), async partition => {
-      const rows = await allPages(async after => await this.#request(scheduleList, 'Read', { topic, partition, after }))
-      return rows.map(row => describe(topic, partition, row))
-    })
+    const partitions = await this.#partitions('Read', topic, undefined)
+    return await inEach(partitions, async partition => await this.listPartition(topic, partition))
   }
 
   /** Returns the given partition, or all of them. The metadata is fetched anew, as partitions may have been added. */

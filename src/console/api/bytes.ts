@@ -69,6 +69,15 @@ export function bytesFrom (given: BytesIn | null): Uint8Array | string | null {
   return JSON.stringify(given.json)
 }
 
+type HeadersIn = Array<{ readonly name: string, readonly value: BytesIn | null }> | Record<string, BytesIn | null>
+
+/** Returns the values of each header, as the SDK takes them. */
+export function headersFrom (given: HeadersIn): Record<string, Array<Uint8Array | string | null>> {
+  const list = Array.isArray(given) ? given : Object.entries(given).map(([name, value]) => ({ name, value }))
+  const byName = Map.groupBy(list, ({ name }) => name)
+  return Object.fromEntries(Array.from(byName, ([name, same]) => [name, same.map(({ value }) => bytesFrom(value))]))
+}
+
 /** The headers keep a browser from rendering what a producer has written. */
 export const attachment = (body: Uint8Array | ReadableStream, type: string, filename: string): Response =>
   new Response(body, {

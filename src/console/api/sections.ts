@@ -7,6 +7,7 @@ import { delayedRoutes, halfRoutes } from './routes/delayed.ts'
 import { groupRoutes } from './routes/groups.ts'
 import { jobRoutes } from './routes/jobs.ts'
 import { messageRoutes } from './routes/messages.ts'
+import { scheduleRoutes } from './routes/schedules.ts'
 import { topicRoutes } from './routes/topics.ts'
 import { transactionRoutes } from './routes/transactions.ts'
 import { clientRoutes } from './routes/clients.ts'
@@ -19,6 +20,7 @@ export const sections: Sections = {
   'Delayed messages': delayedRoutes,
   Transactions: [...transactionRoutes, ...halfRoutes],
   Jobs: jobRoutes,
+  Schedules: scheduleRoutes,
   'Dead letters': deadLetterRoutes,
   Cluster: clusterRoutes,
   Access: accessRoutes,

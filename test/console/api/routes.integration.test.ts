@@ -40,6 +40,36 @@ t.test('GET creates nothing', async t => {
   t.same(await cluster.topics(null), [])
 })
 
+t.test('schedules are set, listed and deleted', async t => {
+  t.match([await ok('GET /schedules'), await ok('GET /tubes/a/schedules')], [{ total: 0 }, { total: 0 }])
+  t.equal((await api('DELETE /tubes/a/schedules/a')).status, 404)
+  t.same(await cluster.topics(null), [], 'that creates nothing')
+  const [ofTopic, ofTube] = [`/topics/scheduled/schedules/${segmentOf(nasty)}`, '/tubes/scheduled/schedules/sweep']
+  t.match(await ok(`PUT ${ofTopic}`, { every: '1s', value: { json: 1 }, headers: { a: 'b' } }), {
+    name: nasty,
+    partition: 0,
+    tube: null,
+    cron: null,
+    everyMs: 1000
+  })
+  t.match(await ok(`PUT ${ofTube}`, { cron: '@yearly', timeZone: 'Asia/Tokyo', body: 'go' }), {
+    topic: null,
+    overlap: 'skip',
+    nextRuns: [{ localTime: /-01-01 00:00:00\+09:00$/ }],
+    bytes: 2
+  })
+  t.match((await api(`PUT ${ofTube}`, { cron: '0 0 30 2 *' })).json, { status: 400, detail: /no next tick/ })
+  await until(async () => (await ok('GET /topics/scheduled/schedules')).items[0].lastRun !== null)
+  t.equal(values(await ok('GET /topics/scheduled/messages'))[0], '1')
+  const first = await ok('GET /schedules?limit=1')
+  t.match(first, { total: 2, items: [{ name: nasty, lastRun: { offset: Number, jobId: null } }] })
+  t.match(await ok(`GET /schedules?cursor=${first.cursor}`), { items: [{ name: 'sweep' }], cursor: null })
+  for (const path of [ofTopic, ofTube]) {
+    t.same([(await api(`DELETE ${path}`)).status, (await api(`DELETE ${path}`)).status], [204, 404])
+  }
+  await client.admin().deleteTopic('scheduled')
+})
+
 t.test('a proxy that the settings do not name gets only the pages for monitoring', async t => {
   const headers = { 'x-forwarded-for': '192.0.2.1' }
   t.match((await api('POST /topics', { name: 'a' }, { headers })).json, { status: 403, detail: /http\.hosts/ })

@@ -1,24 +1,21 @@
 /** The routes for delayed messages and half messages. */
 import { systemClock } from '../../../base/clock.ts'
-import { ErrorCode, errorName } from '../../../base/domain/error-code.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
-import { idOf, idsOf } from '../../../client/cluster/topic-ids.ts'
 import { listDelayed, type PartitionTotals, partitionTotals } from '../../../client/delayed/delayed-list.ts'
 import type { DelayedMessage, MessageName } from '../../../client/delayed/delayed-message.ts'
 import { timelineOf } from '../../../client/delayed/delayed-timeline.ts'
 import { parseMessageId } from '../../../client/delayed/message-id.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { listHalves } from '../../../client/half/half-list.ts'
-import { delayedList } from '../../../protocol/apis/delayed-list.ts'
 import type { Door } from '../../door.ts'
 import { keyIn, padded, pageOf, takePage } from '../paging.ts'
 import { conflict, invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import type { InputOf } from '../schemas/endpoint.ts'
 import * as schemas from '../schemas/pending.ts'
-import { askLeaders } from '../survey/partitions.ts'
+import { allTotals, userTopic } from '../survey/pending.ts'
 import { explainDenial } from '../survey/rights.ts'
-import { Survey, topicOf } from '../survey/survey.ts'
+import { Survey } from '../survey/survey.ts'
 
 export const delayedRoutes = [
   route(schemas.countDelayed, async (door, { query }) => {
@@ -83,12 +80,6 @@ export const halfRoutes = [
   })
 ]
 
-async function userTopic (door: Door, name: string): Promise<TopicInfo> {
-  const topic = await topicOf(door, name)
-  if (topic.internal) throw invalid(`topic ${name} is internal, and has no delayed messages or half messages`)
-  return topic
-}
-
 /** An id alone would reach a message of any topic, so the path's topic is checked. */
 async function nameIn (
   door: Door,
@@ -137,33 +128,6 @@ function totalsOf (topic: string, partitions: readonly PartitionTotals[]): schem
     nextDueMs: dueMs === Infinity ? null : dueMs,
     lateMs: Math.max(0, systemClock.wallMs() - dueMs)
   }
-}
-
-/** Unlike the SDK's totals, which take a request for each partition, these take one for each thousand. */
-async function allTotals (
-  survey: Survey,
-  topics: readonly TopicInfo[]
-): Promise<Array<PartitionTotals & { topic: string }>> {
-  const ids = idsOf(topics)
-  const names = new Map(topics.map(topic => [idOf(topic), topic.name]))
-  const found: Array<PartitionTotals & { topic: string }> = []
-  await askLeaders(survey, 'the delayed messages', topics, async (led, leader) => {
-    const wanted = led.map(({ name, partitions }) => ({
-      topicId: ids.get(name)!,
-      partitions: partitions.map(index => ({ index }))
-    }))
-    const response = await survey.door.request(delayedList, 0, { limit: 0, topics: wanted }, leader)
-    for (const { topicId, partitions } of response.topics) {
-      const topic = names.get(topicId)!
-      for (const { index, errorCode, ...totals } of partitions) {
-        if (errorCode === ErrorCode.NONE) found.push({ ...totals, topic, partition: index })
-        else if (errorCode !== ErrorCode.TOPIC_AUTHORIZATION_FAILED) {
-          survey.note(errorName(errorCode), `broker ${leader} did not report all delayed messages of topic ${topic}`)
-        }
-      }
-    }
-  })
-  return found
 }
 
 async function halves (door: Door, topics: readonly TopicInfo[], query: InputOf<typeof schemas.listHalves>['query']) {

@@ -1,11 +1,11 @@
 /** The routes that produce, search, follow and export messages. */
-import type { Bytes, RawMessage } from '../../../client/arguments.ts'
+import type { RawMessage } from '../../../client/arguments.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { conditionNames, conditionsProblem, partitionChoosers } from '../../../client/delayed/delay-conditions.ts'
 import type { SentMessage } from '../../../client/producer/message-to-send.ts'
 import { systemClock } from '../../../base/clock.ts'
 import type { Door } from '../../door.ts'
-import { attachment, bytesFrom } from '../bytes.ts'
+import { attachment, bytesFrom, headersFrom } from '../bytes.ts'
 import { invalid, notFound, ProblemError, problemOf, Refusal } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/messages.ts'
@@ -16,14 +16,13 @@ import { download, tail } from '../search/streams.ts'
 
 export const messageRoutes = [
   route(schemas.produce, async (door, { params: { topic }, query: { header, key, ...sending }, body }) => {
-    const headers = header.map(splitHeader).map(([name, value]) => [name, value ?? null] as const)
-    return await prepare(door, { topic, key, value: body, headers: headersOf(headers) }, sending)()
+    const headers = header.map(splitHeader).map(([name, value]) => ({ name, value: value ?? null }))
+    return await prepare(door, { topic, key, value: body, headers: headersFrom(headers) }, sending)()
   }),
 
   route(schemas.produceBatch, async (door, { params: { topic }, body }) => {
     const sends = body.messages.map(({ key = null, value, headers, ...sending }) => {
-      const pairs = Array.isArray(headers) ? headers.map(h => [h.name, h.value] as const) : Object.entries(headers)
-      const raw = headersOf(pairs.map(([name, value]) => [name, bytesFrom(value)]))
+      const raw = headersFrom(headers)
       return prepare(door, { topic, key: bytesFrom(key), value: bytesFrom(value), headers: raw }, sending)
     })
     const outcomes = await Promise.allSettled(sends.map(async send => await send()))
@@ -55,11 +54,6 @@ export const messageRoutes = [
     return attachment(bytes, 'application/octet-stream', `${topic}-${partition}-${offset}.${part}.bin`)
   })
 ]
-
-function headersOf (pairs: ReadonlyArray<readonly [string, Bytes | null]>): RawMessage['headers'] {
-  const byName = Map.groupBy(pairs, ([name]) => name)
-  return Object.fromEntries(Array.from(byName, ([name, same]) => [name, same.map(([, value]) => value)]))
-}
 
 type Sending = Omit<schemas.NewMessage, 'key' | 'value' | 'headers'>
 

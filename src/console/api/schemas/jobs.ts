@@ -20,7 +20,7 @@ import {
 import { endpoint, type Shape } from './endpoint.ts'
 import { rate } from './topics.ts'
 
-const ofTube = { tube: boundedBytes(200) }
+export const ofTube = { tube: boundedBytes(200) }
 const ofJob = { id: whole(1) }
 const priority = doc(whole(0, 2 ** 32 - 1), 'The job with the smallest number goes first.')
 const states = ['ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done'] as const
@@ -34,7 +34,7 @@ const onChildFailure = doc(
   'With `fail`, a buried child holds its ancestors back until it is kicked. With `run`, its parent runs anyway.'
 )
 const ownId = v.optional(doc(boundedBytes(255), 'No job is added while the tube has one with this idempotency key.'))
-const putOptions = {
+export const putOptions = {
   priority: v.optional(priority, 1024),
   delay: v.optional(duration(), 0),
   ttr: v.optional(duration('24d'), '60s'),
