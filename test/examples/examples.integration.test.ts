@@ -30,6 +30,7 @@ const expected: Readonly<Record<string, RegExp>> = {
   'jobs-persistence.mjs': /^waiting: 2\nresize cat\.png\nresize dog\.png\n$/,
   'jobs-redis.mjs': /^pack one lamp\n$/,
   'jobs-retry.mjs': /^(attempt [123]: no connection\n){3}online again\nsent to anna\n$/,
+  'nightly-report.mjs': /^(report of \d{4}-\d\d-\d\d, started at (02:30|03:00) in Berlin\n){3}$/,
   'ordered.mjs': /^order-1: created, paid, shipped\norder-2: created, paid, shipped\n$/,
   'outbox.mjs': /^a lamp was ordered\na book was ordered\na chair was ordered\n$/,
   'retries.mjs':

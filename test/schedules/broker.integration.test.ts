@@ -7,6 +7,7 @@ import { type JobScheduleTiming, timingOf } from '../../src/client/schedule-timi
 import { RingMQ, type ScheduleTiming } from '../../src/index.ts'
 import { openBroker } from '../broker/kit.ts'
 import { runsIn } from './kit.ts'
+import { runYear, zones } from './year.ts'
 
 t.setTimeout(600_000)
 
@@ -147,4 +148,10 @@ t.test('a list has all its pages', async t => {
   )
   t.same((await jobs.schedules.list()).map(({ name }) => name), names)
   t.same((await jobs.schedules.list('s1200')).map(({ name }) => name), ['s1200'])
+})
+
+t.test('cron runs as calculated through the clock changes of spring; `npm run test:cron` runs a year', async t => {
+  const { ticks, problems } = await runYear({ zones: zones.slice(0, 3), from: [3, 24], days: 15, stepMs: 43_200_000 })
+  t.same(problems, [])
+  t.ok(ticks > 1000)
 })

@@ -108,6 +108,9 @@ export class Placement {
         tubes().put(row, dateMs())
         pauses.seen(rows.id(row))
         return undefined
+      // The leader's schedules index these rows themselves.
+      case RowState.schedule:
+        return undefined
       // No job queue has these rows.
       case 0:
       case RowState.waiting:
@@ -116,7 +119,6 @@ export class Placement {
       case RowState.open:
       case RowState.held:
       case RowState.signal:
-      case RowState.schedule:
         return undefined
       default:
         return state satisfies never

@@ -24,9 +24,10 @@ const staleMax = 65_536
 /** The timeout of one watch request to the wheel. */
 const watchMs = 600_000
 
-/** Whether anything happens to a row in this state at its due time. */
+/** Whether the wheel must report a row in this state at its due time. Schedules have a timer of their own. */
 const isTimed = (state: number): boolean =>
-  state !== 0 && state !== RowState.inDoubt && state !== RowState.open && state !== RowState.signal
+  state !== 0 && state !== RowState.inDoubt && state !== RowState.open && state !== RowState.signal &&
+  state !== RowState.schedule
 
 export class Alarms {
   readonly #wheel: ActorId

@@ -11,6 +11,7 @@ import { JoinCapacity } from '../../../src/actors/partition/join-capacity.ts'
 import { Partition, type PartitionMessage, type PartitionOptions } from '../../../src/actors/partition/partition.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { readsOf } from '../../../src/actors/pending/reads.ts'
+import { Schedules } from '../../../src/actors/pending/schedules/schedules.ts'
 import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
 import { GuardedDate } from '../../../src/actors/timing-wheel/guarded-date.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
@@ -85,6 +86,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
   rejections = 0
   /** The compaction rounds that have ended. */
   readonly rounds: Array<{ readonly member: number, readonly outcome: RoundOutcome }> = []
+  readonly scheduleWarnings: string[] = []
   readonly partitions = new Map<MemberId, Partition>()
   readonly wheels = new Map<MemberId, TimingWheelActor>()
   joinCapacity = new JoinCapacity(1 << 20)
@@ -171,6 +173,11 @@ export class PartitionCluster extends Cluster<PartitionState> {
           },
           wheel: wheelId,
           clockJump: now => date.unconfirmedJump(now),
+          schedules: {
+            loaded: () => Schedules,
+            load: async () => {},
+            events: { ticked: () => {}, warn: (_name, problem) => this.scheduleWarnings.push(problem) }
+          },
           reads: readsOf(new SegmentReader({ disk: node.disk, clock: this.scheduler.clock }), directory),
           share: new TurnShare(() => node.system.turn),
           leaders: controllerId,

@@ -10,6 +10,7 @@ import { killLeaders } from './kills.ts'
 import { killAmongFlows } from '../flows/kills.ts'
 import { killAmongWorkers } from '../jobs/kills.ts'
 import { killLeadersOfGroups } from '../ordered/kills.ts'
+import { killAmongSchedules } from '../schedules/kills.ts'
 import { Stage } from './stage.ts'
 
 export interface DelayedCase {
@@ -49,6 +50,12 @@ export const delayedCases: Readonly<Record<string, DelayedCase>> = {
     about: 'kill -9 of the leader of a topic that sleeps, before messages in it are due',
     needs: 'three brokers',
     show: killSleeping
+  },
+  'schedules-kills': {
+    about: 'kill -9 of leaders while schedules of messages and jobs tick each second, and are set again',
+    needs: 'three brokers',
+    follows: 'delayed-kills',
+    show: killAmongSchedules
   },
   'jobs-kills': {
     about: 'kill -9 of any broker while workers take jobs',

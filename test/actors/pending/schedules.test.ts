@@ -1,0 +1,122 @@
+/** Schedules in a partition with three replicas: changes of leader, wrong clocks, and files that must go. */
+import t from 'tap'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { type JobScheduleTiming, timingOf } from '../../../src/client/schedule-timing.ts'
+import { batchHeaderBytes, isControl, recordCountOf } from '../../../src/record/record-batch.ts'
+import { readRecords } from '../../../src/record/records.ts'
+import { setUp as setUpJobs } from '../jobs/kit.ts'
+import type { Replying } from '../partition/replicated-kit.ts'
+import { done, put, setUp } from './kit.ts'
+
+const plain = { key: null, headers: [], tube: '', priority: 0, ttrMs: 0, jobKey: '', keepMs: 0 }
+const set = (name: string, timing: JobScheduleTiming, tube = ''): object => ({
+  kind: 'set-schedule',
+  name,
+  timing: timingOf(timing, tube === '' ? 'messages' : 'jobs'),
+  template: { ...plain, value: Buffer.from(name), tube, ttrMs: tube === '' ? 0 : 1000 }
+})
+const list = { kind: 'list-schedules', after: '', tube: '' }
+
+const ticksAt = (node: Replying): number[] =>
+  node.batches().filter(({ bytes }) => !isControl(bytes, 0))
+    .flatMap(({ bytes }) => [...readRecords(bytes.subarray(batchHeaderBytes), recordCountOf(bytes, 0))])
+    .flatMap(({ headers }) => headers.filter(({ key }) => key === 'ringmq-tick'))
+    .map(({ value }) => Number(String(Buffer.from(value!))))
+const gapsOf = (ticks: readonly number[]): Set<number> => new Set(ticks.slice(1).map((tick, i) => tick - ticks[i]!))
+
+t.test('a tick runs once, whether its write reached the next leader fully, in part or not at all', async t => {
+  for (const reached of [0, 1, 2]) {
+    // Each batch travels alone, so that a follower can have the change without the message.
+    const { cluster, leader } = await setUp({ limits: { messageBytesMax: 1 } })
+    await cluster.call(leader, set('beat', { every: '1s' }))
+    await cluster.until(() => ticksAt(leader).length === 1, 'the first tick')
+    await cluster.even()
+    const end = leader.log.logEndOffset
+    cluster.links.lose = message => message.kind === 'append-entries' && message.endOffset > end + reached
+    await cluster.until(() => leader.log.logEndOffset === end + 2, 'the second tick')
+    await cluster.until(() => cluster.followers.every(({ log }) => log.logEndOffset === end + reached), 'that part')
+    leader.crash(false)
+    cluster.tellPeers(leader.member, false)
+    cluster.links.lose = () => false
+    const next = await cluster.elected()
+    await cluster.until(() => ticksAt(next).length >= 4, 'more ticks')
+    t.same(gapsOf(ticksAt(next)), new Set([1000]))
+    await done(cluster)
+  }
+})
+
+t.test('a deployment waits for the tick in flight, and a deposed leader rejects it', async t => {
+  const jobs = await setUpJobs()
+  const { cluster, leader } = jobs
+  const request = set('sweep', { every: '10s', overlap: 'allow' }, 'cleanup')
+  const [{ nextTicks }] = (await jobs.call(request)).schedules
+  const commit = await jobs.holdCommits()
+  const end = leader.log.logEndOffset
+  await cluster.until(() => leader.log.logEndOffset > end, 'the tick')
+  const [deployed, repeated] = [request, jobs.putRequest('x', { tube: 'cleanup', ownId: `sweep@${nextTicks[0].atMs}` })]
+    .map(message => jobs.send(message))
+  await cluster.run(200)
+  t.same([deployed!(), repeated!(), leader.log.logEndOffset], [undefined, undefined, end + 1])
+  await commit()
+  await cluster.until(() => deployed!() !== undefined, 'the response')
+  t.match(deployed!().schedules, [{ lastRun: 1, nextTicks: [nextTicks[1]], droppedTicks: 0 }])
+  t.match(repeated!(), { ids: [1], known: [0] }, "a put with the run's idempotency key finds the run")
+
+  await jobs.failOver()
+  t.equal(await jobs.put('other'), 2, 'a new leader knows the ids that ticks have taken')
+  const cutOff = jobs.leader
+  cluster.links.apart.add(cutOff.member)
+  const lost = jobs.send({ kind: 'delete-schedule', name: 'sweep', tube: '' })
+  await cluster.until(() => lost() !== undefined, 'the rejection')
+  t.equal(lost().errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  await jobs.done()
+})
+
+t.test('ticks wait while the queue is full, and then count as missed', async t => {
+  const jobs = await setUpJobs({ settings: { 'ringmq.pending.max': '2' } })
+  await jobs.call(set('sweep', { every: '1s', window: '1s', overlap: 'allow' }, 'default'))
+  await jobs.cluster.run(5000)
+  t.match((await jobs.call(list)).schedules, [{ lastRun: 1, droppedTicks: 0 }])
+  await jobs.finish(1, 0, 'deleted')
+  await jobs.cluster.run(1100)
+  const [{ lastRun, droppedTicks }] = (await jobs.call(list)).schedules
+  t.equal(lastRun, 2)
+  t.ok(droppedTicks >= 2)
+  await jobs.done()
+})
+
+t.test('a short jump of the clock runs nothing, and a long one silences nothing', async t => {
+  const { cluster, leader } = await setUp({ doubtsJumps: true })
+  await cluster.call(leader, set('beat', { every: '20s' }))
+  const jump = async (ms: number): Promise<number> => {
+    const lastMs = cluster.scheduler.clock.wallMs() + ms
+    cluster.aheadMs = 1000 * 86_400_000
+    await cluster.run(ms)
+    cluster.aheadMs = 0
+    return ticksAt(leader).filter(tick => tick > lastMs).length
+  }
+  t.equal(await jump(30_000), 0)
+  await cluster.run(10_000)
+  t.ok(await jump(80_000) > 0)
+  await cluster.run(90_000)
+  t.ok(cluster.scheduler.clock.wallMs() - ticksAt(leader).at(-1)! <= 20_000)
+  t.match(cluster.scheduleWarnings, [/check the brokers' clocks/])
+  await done(cluster)
+})
+
+t.test('a schedule holds back neither retention nor the compaction of a topic whose policy has changed', async t => {
+  for (const config of [{ 'retention.bytes': '5000' }, { 'cleanup.policy': 'compact' }]) {
+    const { cluster, leader } = await setUp({ delays: false, config: { segmentBytesMax: 5000 } })
+    await cluster.call(leader, set('rare', { every: '3650d' }))
+    for (const node of cluster.live) node.tell({ kind: 'partition-configured', config })
+    for (let i = 0; i < 12; i++) await put(cluster, leader, { key: 'k', value: 'x'.repeat(4000) })
+    await cluster.until(() => leader.log.bytes < 25_000, 'old records are gone', 200_000)
+    await cluster.even()
+    for (const node of cluster.live) node.crash(false)
+    for (const node of cluster.nodes.values()) node.start()
+    const next = await cluster.elected()
+    await cluster.run(500)
+    t.match((await cluster.call(next, list)).schedules, [{ name: 'rare', bytes: 11 }])
+    await done(cluster)
+  }
+})
