@@ -96,7 +96,11 @@ const topics: Readonly<Record<string, Topic>> = {
       'RedisStorage',
       'MySQLStorage',
       'BrokerStorage',
-      'JobStorage'
+      'JobStorage',
+      'ResultStorage',
+      'FlowStorage',
+      'LimitStorage',
+      'ScheduleStorage'
     ]
   }
 }

@@ -629,7 +629,6 @@ export class JobQueue {
 
   async #release (): Promise<void> {
     this.#cutting.abort(new RingMQError('CLOSED', 'the queue is stopping'))
-    this.#waiters.close(this.cut.reason)
     if (!this.#held.isIdle) {
       await within(reactMsMax, this.#held.idle())
       // A job that was reserved without a task stays reserved, because its worker may continue, even in another
@@ -641,6 +640,7 @@ export class JobQueue {
     // A claim that is still in flight may return jobs, which are released too.
     await within(giveBackMsMax, this.#workers.endAll().then(async () => await this.#calls.idle()))
     this.#isClosed = true
+    this.#waiters.close(this.cut.reason)
     for (const { job } of this.#held.all()) this.#held.drop(job)
     this.#calls.abandon(
       new RingMQError('CLOSED', 'the queue stopped with the call in flight: it may have had its effect')

@@ -15,6 +15,9 @@ const busyBackOff: BackOff = { firstMs: 1, msMax: 20 }
 
 export type SQLValue = string | number | Uint8Array | null
 
+/** SQLite compiles a statement again each time that a bare `LIMIT ?` is bound. */
+export const limit = 'LIMIT ? + 0'
+
 interface Call {
   readonly run: () => unknown
   readonly resolve: (result: unknown) => void

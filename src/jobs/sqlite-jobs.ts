@@ -8,7 +8,7 @@
  */
 import type { Clock } from '../base/clock.ts'
 import { isFinished, type NodeState, withOptions } from './flow-rules.ts'
-import { bufferOf, type SQLiteFile, type SQLValue } from './sqlite-file.ts'
+import { bufferOf, limit, type SQLiteFile, type SQLValue } from './sqlite-file.ts'
 import {
   expiredText,
   isPostponed,
@@ -49,7 +49,7 @@ export interface Head {
 }
 
 const hasDeadline = "state IN ('delayed', 'reserved')"
-const overdue = `SELECT id FROM {jobs} WHERE ${hasDeadline} AND rank <= ? ORDER BY rank LIMIT ?`
+const overdue = `SELECT id FROM {jobs} WHERE ${hasDeadline} AND rank <= ? ORDER BY rank ${limit}`
 const reserving = `
   UPDATE {jobs} SET state = 'reserved', rank = ? + ttr_ms, wait_ms = ttr_ms, attempts = attempts + 1, token = ?,
     progress = NULL, crashes = min(crashes, attempts) -- older versions kick a job without resetting its crashes
@@ -110,7 +110,7 @@ export class SQLiteJobs {
 
   /** Returns the first ready jobs without a key. */
   heads (topic: string, count: number): Head[] {
-    const sql = "SELECT id, rank FROM {jobs} WHERE topic = ? AND state = 'ready' ORDER BY rank, id LIMIT ?"
+    const sql = `SELECT id, rank FROM {jobs} WHERE topic = ? AND state = 'ready' ORDER BY rank, id ${limit}`
     return this.#file.all(sql, topic, count)
   }
 
@@ -188,7 +188,7 @@ export class SQLiteJobs {
   }
 
   first (topic: string, state: JobState, count: number): SeenJob[] {
-    const sql = 'SELECT * FROM {jobs} WHERE topic = ? AND state = ? ORDER BY rank, id LIMIT ?'
+    const sql = `SELECT * FROM {jobs} WHERE topic = ? AND state = ? ORDER BY rank, id ${limit}`
     const states = state === 'ready' ? [state, 'keyed'] : [state]
     const rows = states.flatMap(state => this.#file.all<SeenRow>(sql, topic, state, count))
     return rows.sort((a, b) => a.rank - b.rank || a.id - b.id).slice(0, count).map(row => this.#seen(row))

@@ -12,7 +12,7 @@ import {
   unlimited,
   withLimits
 } from './fair-claim.ts'
-import type { SQLiteFile } from './sqlite-file.ts'
+import { limit, type SQLiteFile } from './sqlite-file.ts'
 import type { Head, SQLiteJobs } from './sqlite-jobs.ts'
 import type { StoredJob } from './storage.ts'
 import type { StoredLimits } from './storage-features.ts'
@@ -108,11 +108,10 @@ export class SQLiteLimits {
   }
 
   #lanes (topic: string, count: number): Lane[] {
-    const lanes = this.#file.all<Lane>(
-      'SELECT key, priority, served FROM ringmq_lanes WHERE topic = ? AND priority >= 0 ORDER BY priority, served LIMIT ?',
-      topic,
-      count
-    )
+    const sql = `
+      SELECT key, priority, served FROM ringmq_lanes WHERE topic = ? AND priority >= 0
+      ORDER BY priority, served ${limit}`
+    const lanes = this.#file.all<Lane>(sql, topic, count)
     const keyless = this.#head(topic, '')
     if (keyless === undefined) return lanes
     const last = this.#file.get<Lane>("SELECT served FROM ringmq_lanes WHERE topic = ? AND key = ''", topic)

@@ -10,7 +10,7 @@ import {
   type Move,
   settle
 } from './flow-rules.ts'
-import { bufferOf, type SQLiteFile } from './sqlite-file.ts'
+import { bufferOf, limit, type SQLiteFile } from './sqlite-file.ts'
 import type { Head, SQLiteJobs } from './sqlite-jobs.ts'
 import type { SQLiteLimits } from './sqlite-limits.ts'
 import { type NewJob, type Outcome, sweepJobsMax } from './storage.ts'
@@ -182,7 +182,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   }
 
   #expiring (untilMs: number, count: number): Head[] {
-    const sql = 'SELECT id FROM {jobs} WHERE is_expiring = 1 AND rank <= ? ORDER BY rank LIMIT ?'
+    const sql = `SELECT id FROM {jobs} WHERE is_expiring = 1 AND rank <= ? ORDER BY rank ${limit}`
     return this.#file.all(sql, untilMs, count)
   }
 

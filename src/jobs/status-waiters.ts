@@ -4,7 +4,7 @@
  */
 import { systemClock } from '../base/clock.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
-import { sleep, startTimer, untilAborted } from '../client/timers.ts'
+import { sleep, startTimer } from '../client/timers.ts'
 import { checkedCount, checkedDuration, checkOptions } from './arguments.ts'
 import type { WaitForOptions } from './job-status.ts'
 import type { JobStorage } from './storage.ts'
@@ -16,14 +16,15 @@ const pollMs = 200
 
 interface Waiter {
   /** Aborted to end the current wait or pause. */
-  waking: AbortController
-  isOver: boolean
+  waking: AbortController | undefined
+  /** After its timeout, a waiter takes the next status that it reads. */
+  state: 'waiting' | 'expired' | 'left'
+  readonly reject: (reason: unknown) => void
 }
 
 export class StatusWaiters {
   readonly #storage: JobStorage
   readonly #byJob = new Map<number, Set<Waiter>>()
-  readonly #closing = new AbortController()
   #count = 0
 
   constructor (storage: JobStorage) {
@@ -44,25 +45,26 @@ export class StatusWaiters {
         canRetry: true
       })
     }
-    // Each call gets its own signal, because thousands of listeners on a shared one would be slow to remove.
-    const leaving = AbortSignal.any(signal === undefined ? [this.#closing.signal] : [this.#closing.signal, signal])
-    leaving.throwIfAborted()
-    const waiter: Waiter = { waking: new AbortController(), isOver: timeoutMs === 0 }
-    const end = (): void => {
-      waiter.isOver = true
-      wake(waiter)
-    }
+    signal?.throwIfAborted()
+    const { promise, resolve, reject } = Promise.withResolvers<StoredStatus>()
+    const waiter: Waiter = { waking: undefined, state: timeoutMs === 0 ? 'expired' : 'waiting', reject }
     const waiters = this.#byJob.get(id) ?? new Set()
     this.#byJob.set(id, waiters.add(waiter))
     this.#count++
-    const cancelTimeout = startTimer(timeoutMs, end)
+    const abort = (): void => reject(signal!.reason)
+    signal?.addEventListener('abort', abort)
+    const cancelTimeout = startTimer(timeoutMs, () => {
+      waiter.state = 'expired'
+      wake(waiter)
+    })
+    this.#watch(id, waiter, resolve, onProgress).catch(reject)
     try {
-      const status = await untilAborted(this.#watch(id, waiter, leaving, onProgress), leaving)
-      if (status === undefined) throw leaving.reason
-      return status
+      return await promise
     } finally {
       cancelTimeout()
-      end()
+      signal?.removeEventListener('abort', abort)
+      waiter.state = 'left'
+      wake(waiter)
       this.#count--
       if (waiters.delete(waiter) && waiters.size === 0) this.#byJob.delete(id)
     }
@@ -75,35 +77,38 @@ export class StatusWaiters {
 
   /** Rejects all waits with this error. */
   close (error: unknown): void {
-    this.#closing.abort(error)
+    for (const waiters of this.#byJob.values()) for (const { reject } of waiters) reject(error)
   }
 
-  /** @returns undefined if the caller has left */
   async #watch (
     id: number,
     waiter: Waiter,
-    leaving: AbortSignal,
+    resolve: (status: StoredStatus) => void,
     onProgress: WaitForOptions['onProgress']
-  ): Promise<StoredStatus | undefined> {
+  ): Promise<void> {
     const storage = withFeature(this.#storage, 'results')
     const canWait = this.#storage.canWait === true && onProgress === undefined
+    const isWaiting = (): boolean => waiter.state === 'waiting'
+    const hasLeft = (): boolean => waiter.state === 'left'
     let shown: Buffer | undefined
-    while (!leaving.aborted) {
+    while (!hasLeft()) {
       const { signal } = waiter.waking = new AbortController()
       const startedMs = systemClock.monotonicMs()
-      const status = await storage.status(id, canWait && !waiter.isOver ? signal : undefined).catch(error => {
-        if (waiter.isOver || (error as RingMQError).canRetry !== true) throw error
+      const status = await storage.status(id, canWait && isWaiting() ? signal : undefined).catch(error => {
+        if (!isWaiting() || (error as RingMQError).canRetry !== true) throw error
       })
-      if (status?.progress !== undefined && shown?.equals(status.progress) !== true && !leaving.aborted) {
+      if (status?.progress !== undefined && shown?.equals(status.progress) !== true && !hasLeft()) {
         onProgress?.(shown = status.progress)
       }
-      if (status !== undefined && (status.state !== 'pending' || waiter.isOver)) return status
+      if (status !== undefined && (status.state !== 'pending' || !isWaiting())) {
+        waiter.waking = undefined
+        return resolve(status)
+      }
       // The time of the call counts as a pause, so a storage that has waited is asked again at once.
       await sleep(Math.max(0, startedMs + pollMs - systemClock.monotonicMs()), signal)
     }
-    return undefined
   }
 }
 
 /** The reason is explicit, because each abort would otherwise create an error with a stack trace. */
-const wake = (waiter: Waiter): void => waiter.waking.abort('the wait has changed')
+const wake = (waiter: Waiter): void => waiter.waking?.abort('the wait has changed')

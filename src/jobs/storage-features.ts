@@ -14,7 +14,7 @@ import type { NewJob } from './new-job.ts'
  * | `pending` | it is delayed, blocked, ready or reserved |
  * | `done` | a worker has completed it |
  * | `buried` | it is buried, and a kick makes it pending again |
- * | `failed` | a descendant is buried, until that is kicked; or it is a child that `onChildFailure: 'run'` has given up |
+ * | `failed` | a descendant is buried, until that is kicked; or it was buried itself with `onChildFailure: 'run'` |
  * | `cancelled` | it, or another job of its flow, was deleted without a reservation |
  * | `unknown` | it never existed, it has ended without `keep`, or its result has expired |
  */
