@@ -23,8 +23,8 @@ export interface FairTopic {
   readonly tokens: number
   /** The number of reservations of each key that has any. */
   readonly reserved: ReadonlyMap<string, number>
-  /** Returns at least the first `count` lanes by priority and then by `served`, in any order. */
-  lanes(count: number): Iterable<Lane>
+  /** Yields the lane of the empty key, and then the others by priority and by `served`. */
+  lanes(): Iterable<Lane>
   /** Returns the first job of a lane, with its priority as the rank. */
   head(key: string): HeapItem | undefined
   /** Reserves that job, and records that its lane was served. */
@@ -67,9 +67,12 @@ class Picker {
     this.#topic = topic
     this.#takenMax = Math.min(count, Math.floor(tokens), reserved.values().reduce((free, n) => free - n, concurrency))
     if (this.#takenMax <= 0) return
-    // These include enough lanes without reservations, and each of those goes before any lane that is left out.
-    for (const { key, priority, served } of topic.lanes(reserved.size + this.#takenMax)) {
-      this.#add({ key, rank: priority, subrank: reserved.get(key) ?? 0, id: served })
+    let unreserved = 0
+    for (const { key, priority, served } of topic.lanes()) {
+      const subrank = reserved.get(key) ?? 0
+      this.#add({ key, rank: priority, subrank, id: served })
+      // A lane without reservations goes before all that follow it, so these lanes can fill the claim.
+      if (key !== '' && subrank === 0 && ++unreserved === this.#takenMax) break
     }
     this.#look()
   }

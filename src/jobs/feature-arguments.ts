@@ -19,7 +19,7 @@ export interface FlowChild extends Omit<JobToPut, 'uniqueId'> {
 /** A tree of jobs for `queue.putFlow`: at most 10,000 jobs, 24 MiB and 100 levels. */
 export interface Flow extends FlowChild, JobToPut {
   /**
-   * What happens when a job below the root is buried. With `'fail'`, the default, its ancestors wait and count as
+   * The effect of burying a job below the root. With `'fail'`, the default, its ancestors wait and count as
    * failed until it is kicked. With `'run'`, it has failed for good, and its parent runs without its result.
    */
   readonly onChildFailure?: ChildFailurePolicy | undefined

@@ -163,7 +163,7 @@ export interface ResultBudget {
 
 const noResult = Buffer.alloc(0)
 
-/** Makes room for one more finished job, and returns what is stored as its result. */
+/** Evicts results until one more finished job fits, and returns what is stored as its result. */
 export function admitResult (budget: ResultBudget, outcome: Outcome): { result: Buffer, isDropped: boolean } {
   const { result = noResult, isResultDropped = false } = outcome.to === 'deleted' ? outcome : {}
   const bytesMax = Math.min(resultsBytesMax, budget.bytesMax / 4)
@@ -179,7 +179,7 @@ export function admitResult (budget: ResultBudget, outcome: Outcome): { result: 
   return { result, isDropped: isResultDropped }
 }
 
-/** What a finished job counts in the budget besides its result. */
+/** The bytes that a finished job counts in the budget besides its result. */
 export const finishedJobBytes = 500
 
 /** Adds what a worker must know of a job's options. */

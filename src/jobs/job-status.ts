@@ -1,9 +1,9 @@
-/** What has become of a job, as programs see it. Results and progress are bytes for a queue, and values for a task. */
+/** The status of a job, as programs see it. Results and progress are bytes for a queue, and values for a task. */
 import type { Duration } from '../client/arguments.ts'
 import { RingMQError } from '../client/errors/error.ts'
 import type { StatusState, StoredStatus } from './storage-features.ts'
 
-/** What has become of a job. */
+/** The state of a job, with its result, last error or progress. */
 export interface JobStatus<Result = Buffer, Progress = Buffer> {
   readonly state: StatusState
   /** The result of a `done` job, if it has one. */
@@ -16,7 +16,7 @@ export interface JobStatus<Result = Buffer, Progress = Buffer> {
   readonly progress?: Progress | undefined
 }
 
-/** What has become of a child in a flow. */
+/** The status of a child in a flow. */
 export interface ChildStatus<Result = Buffer, Progress = Buffer> extends JobStatus<Result, Progress> {
   readonly id: number
   readonly topic: string

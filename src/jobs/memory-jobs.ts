@@ -230,8 +230,11 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   }
 
   #extrasOf (row: Row): Extras {
-    if (row.extras === undefined) this.#bytes += extrasBytes
-    return row.extras ??= { ...noExtras }
+    if (row.extras === undefined) {
+      row.extras = { ...noExtras }
+      this.#bytes += extrasBytes
+    }
+    return row.extras
   }
 
   /** Ends the progress of an attempt, and stores its error if it has one. */

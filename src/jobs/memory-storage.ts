@@ -175,7 +175,10 @@ export class MemoryStorage implements JobStorage {
   }
 
   async setLimits (topic: string, limits: StoredLimits): Promise<void> {
-    if (!hasLimits(limits)) return void this.#limited.delete(topic)
+    if (!hasLimits(limits)) {
+      this.#limited.delete(topic)
+      return
+    }
     if (!this.#limited.has(topic) && this.#limited.size >= limitedTopicsMax) throw tooManyLimits()
     this.#limited.set(topic, withLimits(this.#limitedOf(topic), { ...limits }, this.#clock.monotonicMs()))
   }
@@ -216,7 +219,7 @@ export class MemoryStorage implements JobStorage {
       limits: this.#limitedOf(topic.name).limits,
       tokens: tokensAt(this.#limitedOf(topic.name), nowMs),
       reserved: topic.reservedByKey(),
-      lanes: count => topic.lanes(count),
+      lanes: () => topic.lanes(),
       head: key => topic.head(key),
       reserve: (id, key) => {
         claimed.push(this.#reserve(this.#jobs.row(id)!, token))

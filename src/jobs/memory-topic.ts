@@ -4,7 +4,7 @@ import type { Lane } from './fair-claim.ts'
 import type { JobNode, NodeState } from './flow-rules.ts'
 import type { JobCounts, JobState } from './storage.ts'
 
-/** What only some jobs have. In its fields, 0 and the empty text mean none. */
+/** The fields that only some jobs have. In them, 0 and the empty text mean none. */
 export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
   readonly key: string
   children: number[] | undefined
@@ -114,10 +114,10 @@ export class MemoryTopic {
     return reserved.set('', reserved.values().reduce((keyless, count) => keyless - count, this.heaps.reserved.count))
   }
 
-  *lanes (count: number): Generator<Lane> {
+  *lanes (): Generator<Lane> {
     const { first } = this.heaps.ready
     if (first !== undefined) yield { key: '', priority: first.rank, served: this.#keys?.keylessTurn ?? 0 }
-    for (const { key, rank, id } of this.#keys?.order.inOrder().take(count) ?? []) {
+    for (const { key, rank, id } of this.#keys?.order.inOrder() ?? []) {
       yield { key, priority: rank, served: id }
     }
   }

@@ -12,7 +12,7 @@ import {
   unlimited,
   withLimits
 } from './fair-claim.ts'
-import { limit, type SQLiteFile } from './sqlite-file.ts'
+import type { SQLiteFile } from './sqlite-file.ts'
 import type { Head, SQLiteJobs } from './sqlite-jobs.ts'
 import type { StoredJob } from './storage.ts'
 import type { StoredLimits } from './storage-features.ts'
@@ -59,7 +59,7 @@ export class SQLiteLimits {
         limits: limited.limits,
         tokens: tokensAt(limited, nowMs),
         reserved: this.#reservedByKey(topic),
-        lanes: count => this.#lanes(topic, count),
+        lanes: () => this.#lanes(topic),
         head: key => this.#head(topic, key),
         reserve: (id, key) => {
           claimed.push(this.#jobs.reserve(id, token))
@@ -107,15 +107,15 @@ export class SQLiteLimits {
     return this.#file.get("SELECT 1 FROM ringmq_lanes WHERE topic = ? AND key > '' LIMIT 1", topic) !== undefined
   }
 
-  #lanes (topic: string, count: number): Lane[] {
-    const sql = `
-      SELECT key, priority, served FROM ringmq_lanes WHERE topic = ? AND priority >= 0
-      ORDER BY priority, served ${limit}`
-    const lanes = this.#file.all<Lane>(sql, topic, count)
+  *#lanes (topic: string): Generator<Lane> {
     const keyless = this.#head(topic, '')
-    if (keyless === undefined) return lanes
-    const last = this.#file.get<Lane>("SELECT served FROM ringmq_lanes WHERE topic = ? AND key = ''", topic)
-    return [...lanes, { key: '', priority: keyless.rank, served: last?.served ?? 0 }]
+    if (keyless !== undefined) {
+      const last = this.#file.get<Lane>("SELECT served FROM ringmq_lanes WHERE topic = ? AND key = ''", topic)
+      yield { key: '', priority: keyless.rank, served: last?.served ?? 0 }
+    }
+    const sql = `
+      SELECT key, priority, served FROM ringmq_lanes WHERE topic = ? AND priority >= 0 ORDER BY priority, served`
+    yield* this.#file.statement(sql).iterate(topic) as Iterable<unknown> as Iterable<Lane>
   }
 
   #head (topic: string, key: string): Head | undefined {

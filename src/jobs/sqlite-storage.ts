@@ -118,7 +118,7 @@ export class SQLiteStorage implements JobStorage {
       if ((error as RingMQError).code !== 'QUEUE_FULL' || outcome.to !== 'deleted' || !outcome.result?.length) {
         throw error
       }
-      // The disk has no room for the result, but the job must not run again for that.
+      // The disk has no space for the result, but the job must not run again for that.
       return await this.finish(job, token, { to: 'deleted', isResultDropped: true })
     }
   }

@@ -7,7 +7,7 @@ import type { Timing } from '../base/timing/timing.ts'
 import type { NewJob } from './new-job.ts'
 
 /**
- * What has become of a job.
+ * The states that `status` and `waitFor` report.
  *
  * | state | meaning |
  * |---|---|
@@ -59,7 +59,7 @@ export interface ResultStorage {
 }
 
 /**
- * What happens when a child is buried or cancelled. With `fail`, its ancestors count as failed until it is kicked, or
+ * The effect of a buried or cancelled child. With `fail`, its ancestors count as failed until it is kicked, or
  * are cancelled with it. With `run`, the child has finished for good, and its parent runs without its result.
  */
 export type ChildFailurePolicy = 'fail' | 'run'
