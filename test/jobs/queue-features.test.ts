@@ -1,5 +1,6 @@
 /** Results, flows, limits and schedules as programs use them, on the storage in memory. */
 import t from 'tap'
+import { newSchedule } from '../../src/jobs/feature-arguments.ts'
 import {
   type Flow,
   type FlowChild,
@@ -220,4 +221,34 @@ t.test('invalid arguments are named, and nothing is stored', async t => {
   ]
   for (const [call, message] of calls) await t.rejects(call(), { code: 'INVALID_ARGUMENT', message })
   t.strictSame([await queue.allStats(), await queue.listSchedules(), await queue.limits('a')], [new Map(), [], {}])
+})
+
+t.test('schedules, limited topics and waits are bounded', async t => {
+  const storage = new MemoryStorage()
+  const queue = await new JobQueue({ storage }).start()
+  const [job, timing] = [{ topic: 'a', body: '' }, { every: '1h' }] as const
+  const id = await queue.put('a', '')
+  const schedule = newSchedule('first', job, timing)
+  storage.status = async () => await new Promise(ignore)
+  for (let index = 0; index < 10_000; index++) {
+    await storage.setSchedule({ ...schedule, name: String(index) })
+    await storage.setLimits(String(index), { concurrency: 1 })
+    queue.waitFor(id).catch(ignore)
+  }
+  await t.rejects(queue.setSchedule('more', job, timing), { code: 'QUEUE_FULL', message: /10000 schedules/ })
+  await t.rejects(queue.setLimits('more', { concurrency: 1 }), { code: 'QUEUE_FULL', message: /10000 topics/ })
+  await t.rejects(queue.waitFor(id), { code: 'TOO_MANY_WAITING' })
+  await t.resolves(Promise.all([queue.setSchedule('0', job, timing), queue.setLimits('0', { concurrency: 2 })]))
+  await queue.stop()
+})
+
+t.test('a tick waits while the storage is full', async t => {
+  const clock = new VirtualClock()
+  await using queue = await new JobQueue({ storage: new MemoryStorage({ clock, bytesMax: 10_000 }) }).start()
+  await queue.setSchedule('report', { topic: 'a', body: Buffer.alloc(3000) }, { every: '1h' })
+  const id = await queue.put('b', Buffer.alloc(5000))
+  clock.advance(3_600_000)
+  t.match(await queue.stats('a'), { ready: 0 })
+  await queue.delete(id)
+  t.match(await queue.stats('a'), { ready: 1 })
 })
