@@ -36,6 +36,7 @@ const topics: Readonly<Record<string, Topic>> = {
       'OrderedProducer',
       'OrderedProducerOptions',
       'DelayedProducer',
+      'DelayConditions',
       'SerializerOptions',
       'TransactionProducer',
       'TransactionOptions'
