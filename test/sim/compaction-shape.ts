@@ -68,6 +68,7 @@ export function compactedShapeOf (world: World): Shape {
     delays: undefined,
     jobs: undefined,
     transactions: undefined,
+    workflows: undefined,
     compaction: {
       hotKeys: pick(1, 3, 10),
       producers: pick([true], [true, false], [true, true]),

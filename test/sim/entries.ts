@@ -13,8 +13,9 @@ import {
   producerIdOf,
   validateStoredBatch
 } from '../../src/record/record-batch.ts'
+import { isEntry, isInTransaction, isJoined } from '../../src/pending/entries.ts'
 import { ControlType } from '../../src/record/control-types.ts'
-import { hiddenTypeOf } from '../../src/record/hidden-batch.ts'
+import { hiddenTypeOf, hiddenValueAt } from '../../src/record/hidden-batch.ts'
 import { isMarker, markerOf } from '../../src/record/transaction-marker.ts'
 import type { Entry } from './group-view.ts'
 
@@ -30,11 +31,18 @@ export function entryOf (bytes: Uint8Array, at: number, base: number, term: numb
     producerEpoch: producerEpochOf(bytes, at),
     baseSequence: baseSequenceOf(bytes, at),
     bytes: batchBytesOf(bytes, at),
-    isTransactional: isTransactional(bytes, at),
+    isTransactional: isTransactional(bytes, at) || isTransactionalPut(bytes, at),
     marker: isMarker(bytes, at) ? markerOf(bytes.subarray(at)) : undefined,
     hidden: hiddenTypeOf(bytes, at) >= ControlType.put ? bytes.slice(at, at + batchBytesOf(bytes, at)) : undefined,
     batch: keepsBatch ? new Uint8Array(bytes.subarray(at, at + batchBytesOf(bytes, at))) : undefined
   }
+}
+
+/** Whether the batch stands in for a transactional one whose messages are all pending. */
+function isTransactionalPut (bytes: Uint8Array, at: number): boolean {
+  if (!isEntry(hiddenTypeOf(bytes, at))) return false
+  const valueAt = hiddenValueAt(bytes, at)
+  return isInTransaction(bytes, valueAt) && !isJoined(bytes, valueAt)
 }
 
 /** Returns the entries in the first `size` bytes of a segment, or the position at which it has no valid batch. */

@@ -2,6 +2,7 @@
 import type { HardState } from '../../src/disk/hard-state-store.ts'
 import type { PendingStore } from '../../src/pending/store.ts'
 import type { SystemStats } from '../../src/runtime/system-options.ts'
+import type { TimedStep } from './committed-steps.ts'
 import type { TableRead } from './compaction-view.ts'
 import type { IsSound } from './invariants/leader-stays.ts'
 import type {
@@ -16,6 +17,13 @@ import type { JobDeleted, JobHeld, JobsEnded, JobsStored, OwnJobStored, TubePaus
 import type { Entry, GroupView, Moving, ReplicaView } from './group-view.ts'
 import type { Assigned, Commit, FetchedOffset, Joined } from './group-observations.ts'
 import type { IdentityGiven, ProducerStopped, LastStableOffsetSeen, Transaction } from './transaction-observations.ts'
+import type {
+  AttemptEnded,
+  ConditionalBatch,
+  JobStatusSeen,
+  ScheduleSet,
+  WorkflowsEnded
+} from './workflow-observations.ts'
 
 export type Violate = (name: string, message: string) => void
 
@@ -28,6 +36,8 @@ export interface Promises {
   readonly isSound: IsSound | undefined
   /** What a broker's clock showed before it was put back a moment ago; -Infinity: it was not. */
   putBackFromMs(broker: number): number
+  /** The latest date that any broker's clock shows, or showed a moment ago. */
+  latestDateMs(): number
   /** The world's time. */
   nowMs(): number
   /** Since when brokers, links and clocks have been free of faults. It is Infinity if they are not now. */
@@ -36,6 +46,10 @@ export interface Promises {
   hasAged(): boolean
   /** Whether any disk has failed an operation other than a sync so far. */
   hasIoFailed(): boolean
+  /** Whether any disk has been full so far. */
+  hasDiskFilled(): boolean
+  /** Whether any wall clock has been set so far. */
+  hasClockStepped(): boolean
   /** Whether a broker's disk has far less space than pending messages need. */
   isBelowFloor(broker: number): boolean
   /** The timeout that transactional producers ask for. */
@@ -126,6 +140,19 @@ export interface Invariant {
   tubePaused?(paused: TubePaused): void
   jobDeleted?(deleted: JobDeleted): void
   jobsEnded?(ended: JobsEnded): void
+
+  // ---- schedules, conditions and flows, in runs that have them
+
+  /** A batch of entries is committed. */
+  stepped?(group: GroupView, step: TimedStep): void
+  conditionalsSent?(batch: ConditionalBatch): void
+  scheduleSet?(set: ScheduleSet): void
+  /** @param parents  the id of each job's parent, or undefined */
+  flowStored?(ids: readonly number[], parents: ReadonlyArray<number | undefined>): void
+  claimSent?(token: number, nowMs: number): void
+  attemptEnded?(ended: AttemptEnded): void
+  jobStatusSeen?(seen: JobStatusSeen): void
+  workflowsEnded?(ended: WorkflowsEnded): void
 
   // ---- transactions
 

@@ -2,7 +2,9 @@
 import { AbortedNeverRead } from './invariants/aborted-never-read.ts'
 import { AcknowledgedCommitStays } from './invariants/acknowledged-commit-stays.ts'
 import { AcknowledgedIsCommitted } from './invariants/acknowledged-is-committed.ts'
+import { AttemptsBounded } from './invariants/attempts-bounded.ts'
 import { BodyThere } from './invariants/body-there.ts'
+import { ChildrenFirst } from './invariants/children-first.ts'
 import { RelocationEnds } from './invariants/relocation-ends.ts'
 import { CommittedIsDurable } from './invariants/committed-is-durable.ts'
 import { CommittedNeverLost } from './invariants/committed-never-lost.ts'
@@ -23,20 +25,24 @@ import { MonotonicGeneration } from './invariants/monotonic-generation.ts'
 import { MonotonicHighWatermark } from './invariants/monotonic-high-watermark.ts'
 import { NeverEarly } from './invariants/never-early.ts'
 import { NoDuplicateSequence } from './invariants/no-duplicate-sequence.ts'
+import { NothingStuck } from './invariants/nothing-stuck.ts'
 import { OneEntryInFlight } from './invariants/one-entry-in-flight.ts'
 import { OneMarkerPerNumber } from './invariants/one-marker-per-number.ts'
 import { OneOwnerPerGeneration } from './invariants/one-owner-per-generation.ts'
 import { OneOfEachId } from './invariants/one-of-each-id.ts'
 import { OneHolder } from './invariants/one-holder.ts'
+import { OneRunPerTick } from './invariants/one-run-per-tick.ts'
 import { PauseIsCommitted } from './invariants/pause-is-committed.ts'
 import { ProducersAgree } from './invariants/producers-agree.ts'
 import { ReadsBelowHighWatermarkStable } from './invariants/reads-below-high-watermark-stable.ts'
 import { ResetsAreCommitted } from './invariants/resets-are-committed.ts'
+import { ResultStands } from './invariants/result-stands.ts'
 import { SameRows } from './invariants/same-rows.ts'
 import { SameTable } from './invariants/same-table.ts'
 import { SameTransactions } from './invariants/same-transactions.ts'
 import { SavedRows } from './invariants/saved-rows.ts'
 import { SequencesKept } from './invariants/sequences-kept.ts'
+import { SignalsInOrder } from './invariants/signals-in-order.ts'
 import { SingleLeaderPerTerm } from './invariants/single-leader-per-term.ts'
 import { SlotsStay } from './invariants/slots-stay.ts'
 import { SnapshotsKeepUp } from './invariants/snapshots-keep-up.ts'
@@ -50,6 +56,7 @@ import { TombstoneSeen } from './invariants/tombstone-seen.ts'
 import { TruthfulResponse } from './invariants/truthful-response.ts'
 import { VotersKeepTheirLogs } from './invariants/voters-keep-their-logs.ts'
 import { VotesKept } from './invariants/votes-kept.ts'
+import { WithinLimits } from './invariants/within-limits.ts'
 import type { Invariant, Promises, Violate } from './invariant.ts'
 
 export function invariants (violate: Violate, promises: Promises): readonly Invariant[] {
@@ -89,6 +96,13 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new PauseIsCommitted(violate, promises),
     new JobsKept(violate),
     new OneOfEachId(violate),
+    new SignalsInOrder(violate, promises),
+    new OneRunPerTick(violate, promises),
+    new ChildrenFirst(violate),
+    new ResultStands(violate, promises),
+    new WithinLimits(violate),
+    new AttemptsBounded(violate),
+    new NothingStuck(violate),
     new OneMarkerPerNumber(violate),
     new SameTransactions(violate, promises),
     new AbortedNeverRead(violate),

@@ -67,7 +67,14 @@ export function journalShapeOf (world: World): Shape {
   const kinds = ['crash', 'failed-sync', pick(...others), pick(...others, ...apart ? [] : ['pause', 'pause'])]
   const features = random.next() < featuresShare
     ? {}
-    : { groups: undefined, delays: undefined, jobs: undefined, transactions: undefined, ordered: false }
+    : {
+      groups: undefined,
+      delays: undefined,
+      jobs: undefined,
+      transactions: undefined,
+      workflows: undefined,
+      ordered: false
+    }
   return {
     ...shape,
     ...features,

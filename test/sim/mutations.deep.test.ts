@@ -9,6 +9,6 @@ t.setTimeout(900_000)
 
 for (const mutation of mutations) {
   t.test(`${mutation.name}: ${mutation.bug}`, async t => {
-    t.ok(await search(firstSeed, mutation), `${finderOf(mutation)} finds it`)
+    t.ok(await search(mutation.seed ?? firstSeed, mutation), `${finderOf(mutation)} finds it`)
   })
 }

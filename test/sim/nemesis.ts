@@ -3,6 +3,7 @@ import type { Battlefield, FaultKind } from './faults/fault-kind.ts'
 import type { SimBroker } from './sim-broker.ts'
 import type { World } from './world.ts'
 import { compactionFaults } from './faults/compaction-faults.ts'
+import { dateFaults } from './faults/date-faults.ts'
 import { machineFaults } from './faults/machine-faults.ts'
 import { networkFaults } from './faults/network-faults.ts'
 
@@ -12,7 +13,7 @@ export const faultKinds: readonly FaultKind[] = [...machineFaults, ...networkFau
 
 /** @throws Error  there is no fault of that name */
 export function faultKindOf (name: string): FaultKind {
-  const kind = [...faultKinds, ...compactionFaults].find(kind => kind.name === name)
+  const kind = [...faultKinds, ...compactionFaults, ...dateFaults].find(kind => kind.name === name)
   if (kind === undefined) throw new Error(`there is no fault ${name}`)
   return kind
 }
@@ -26,6 +27,8 @@ export interface NemesisOptions extends Battlefield {
   readonly faultMsMax: number
   /** How often what was not synced may be lost. */
   readonly lossesMax: number
+  /** Returns the broker that a fault hits now, or undefined for any. */
+  readonly aim?: () => SimBroker | undefined
 }
 
 /** How long a broker may feel what is over. */
@@ -85,7 +88,12 @@ export class Nemesis {
       const broker = brokers[Math.floor(random.next() * brokers.length)]!
       const lastsMs = Math.min(kind.lastsMs, faultMsMax) * random.next() ** 2
       world.plan((withinMs - lastsMs) * random.next(), 'fault', undefined, () => {
-        world.plan(lastsMs, 'fault-over', undefined, this.strike(options, kind, broker, random.next()))
+        world.plan(
+          lastsMs,
+          'fault-over',
+          undefined,
+          this.strike(options, kind, options.aim?.() ?? broker, random.next())
+        )
       })
     }
   }

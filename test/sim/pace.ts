@@ -22,7 +22,7 @@ export function pace (world: World, brokers: readonly SimBroker[], shape: Shape)
     adjust(groupsTopic, { partitions: shape.internalPartitions }),
     adjust(transactionsTopic, { partitions: shape.internalPartitions }),
     adjust(trimmingLimits, { snapshotBytesMin: shape.snapshotBytesMin }),
-    adjust(retentionPace, { checkMs: retentionCheckMs }),
+    adjust(retentionPace, { checkMs: shape.isBrief === true ? 500 : retentionCheckMs }),
     pacePending(world, shape),
     paceTransactions(shape.transactions),
     paceCompaction(world, brokers, shape.compaction)

@@ -1,6 +1,7 @@
 /** How fast partitions with pending messages live: a run lasts a minute, and has a few hundred messages. */
 import { replayLimits } from '../../src/actors/pending/log-replay.ts'
 import { spaceLimits } from '../../src/actors/pending/disk-space.ts'
+import { slackLimits } from '../../src/actors/pending/relocation-plan.ts'
 import { windowLimits } from '../../src/actors/pending/write-window.ts'
 import { Log } from '../../src/log/log.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
@@ -18,14 +19,15 @@ const crowdedBytesMax = 512
 const lookItem = 2 ** 32 - 1
 
 /** @returns how to take that back */
-export function pacePending (world: World, { delays, jobs, ages }: Shape): () => void {
-  const shape = delays ?? jobs
+export function pacePending (world: World, { delays, jobs, workflows, ages, isBrief = false }: Shape): () => void {
+  const shape = delays ?? jobs ?? workflows
   if (shape === undefined) return () => {}
   return undoAll(
     // What happens once in many megabytes happens now and then.
-    adjust(replayLimits, { fileEveryBytes: 1024, fileTimes: 0, unsavedBytesMax: ages ? 1 : 1024 }),
+    adjust(replayLimits, { fileEveryBytes: isBrief ? 4096 : 1024, fileTimes: 0, unsavedBytesMax: ages ? 1 : 1024 }),
     adjust(spaceLimits, { floorBytesMin: delays?.floorBytes ?? floorBytesDefault }),
     adjust(shrinkLimits, { keptSizeMax: 64, stepMoves: 2 }),
+    adjust(slackLimits, isBrief ? { segmentsMax: 0.25 } : {}),
     slowBodies(world, shape.bodiesMs),
     slowRows(world, shape.bodiesMs),
     ...delays?.wheelRepeats === true ? [repeatRows(world)] : [],

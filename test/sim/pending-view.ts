@@ -2,42 +2,65 @@
  * The pending messages that a partition's committed entries make, by rules so plain that they can be read: what a
  * replica's own store is compared with.
  */
-import { Changed, EntryCursor, joinedFlag } from '../../src/pending/entries.ts'
+import { Changed, EntryCursor, joinedFlag, transactionFlag } from '../../src/pending/entries.ts'
+import type { OptionalColumns } from '../../src/pending/optional-columns.ts'
+import { RowState } from '../../src/pending/rows.ts'
 import type { PendingStore } from '../../src/pending/store.ts'
 import { ControlType } from '../../src/record/control-types.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../../src/record/hidden-batch.ts'
+import { baseTimestampOf } from '../../src/record/record-batch.ts'
 import { indexAt, type Entry, type GroupView } from './group-view.ts'
 
 export interface PlainRow {
-  due: number
-  state: number
-  priority: number
-  attempts: number
-  token: number
+  readonly due: number
+  readonly state: number
+  readonly priority: number
+  readonly attempts: number
+  readonly crashes: number
+  readonly token: number
   readonly ownId: string
   /** Of a job; '': it is a message. */
   readonly tube: string
   readonly bodyBytes: number
+  /** Only the columns that the row has. */
+  readonly optional: Readonly<OptionalColumns>
 }
 
 /** One entry of a hidden batch. */
-interface Written extends Readonly<PlainRow> {
+interface Written extends PlainRow {
   readonly type: number
   readonly id: number
   /** Of a `change`: its columns. */
   readonly which: number
+  /** Of an `end`. */
+  readonly outcome: number
 }
 
-/** An entry that counted. */
+/** An entry that counted. A transaction marker counts as one entry of its own type for each of its open rows. */
 export interface Counted extends Written {
   /** The batch that it stands in. */
   readonly entry: Entry
   /** As it is before; undefined: there is none. */
   readonly row: PlainRow | undefined
+  readonly after: PlainRow | undefined
+}
+
+/** A batch whose entries took effect together. */
+export interface Step {
+  readonly entry: Entry
+  /** The batch that it is joined to. */
+  readonly data: Entry | undefined
+  readonly entries: readonly Counted[]
+  /** The rows after it. */
+  readonly rows: ReadonlyMap<number, PlainRow>
 }
 
 export class PlainRows {
   readonly rows = new Map<number, PlainRow>()
+  /** Called after each batch that has changed rows. */
+  onStep: ((step: Step) => void) | undefined
+  /** By producer, the entries that have put its open rows. */
+  readonly #open = new Map<number, Written[]>()
   /** How many of the group's committed entries were taken in. */
   #seen = 0
   #joined: Entry | undefined
@@ -66,36 +89,99 @@ export class PlainRows {
       const joined = this.#joined
       this.#joined = undefined
       if (joined?.term === entry.term) {
-        this.#take(joined, entry.base)
+        this.#take(joined, entry)
         any = true
       }
+      if (entry.marker !== undefined) this.#endTransaction(entry)
       if (entry.hidden === undefined) continue
       if (isJoined(entry)) this.#joined = entry
       else {
-        this.#take(entry, entry.base)
+        this.#take(entry, undefined)
         any = true
       }
     }
     return any
   }
 
-  #take (entry: Entry, base: number): void {
-    for (const one of entriesOf(entry, base)) {
-      const { type, id, due, state, priority, attempts, token, ownId, tube, bodyBytes, which } = one
-      const row = this.rows.get(id)
-      this.#counted?.({ ...one, entry, row })
-      if (type === ControlType.put || type === ControlType.relocated) {
-        this.rows.set(id, { due, state, priority, attempts, token, ownId, tube, bodyBytes })
-      } else if (type !== ControlType.change) this.rows.delete(id)
-      else if (row !== undefined) {
-        if ((which & Changed.due) !== 0) row.due = due
-        if ((which & Changed.state) !== 0) row.state = state
-        if ((which & Changed.priority) !== 0) row.priority = priority
-        if ((which & Changed.attempts) !== 0) row.attempts = attempts
-        if ((which & Changed.token) !== 0) row.token = token
-      }
-    }
+  #take (entry: Entry, data: Entry | undefined): void {
+    const { base, producerId } = data ?? entry
+    const written = entriesOf(entry, base)
+    const isOpen = (flagsOf(entry.hidden!) & transactionFlag) !== 0
+    if (isOpen) this.#open.set(producerId, [...this.#open.get(producerId) ?? [], ...written])
+    const entries = written.map(one =>
+      this.#apply(entry, one, isOpen ? { ...rowOf(one), state: RowState.open } : rowAfter(one, this.rows.get(one.id)))
+    )
+    this.onStep?.({ entry, data, entries, rows: this.rows })
   }
+
+  #endTransaction (entry: Entry): void {
+    const written = this.#open.get(entry.producerId)
+    if (written === undefined) return
+    this.#open.delete(entry.producerId)
+    const { isCommit } = entry.marker!
+    const type = isCommit ? ControlType.commit : ControlType.abort
+    const entries = written.map(one => this.#apply(entry, { ...one, type }, isCommit ? rowOf(one) : undefined))
+    this.onStep?.({ entry, data: undefined, entries, rows: this.rows })
+  }
+
+  #apply (entry: Entry, one: Written, after: PlainRow | undefined): Counted {
+    const { type, id, which, outcome, due, state, priority, attempts, crashes, token, ownId, tube, bodyBytes } = one
+    // A spread would take a tenth of a run's time.
+    const counted = {
+      type,
+      id,
+      which,
+      outcome,
+      due,
+      state,
+      priority,
+      attempts,
+      crashes,
+      token,
+      ownId,
+      tube,
+      bodyBytes,
+      optional: one.optional,
+      entry,
+      row: this.rows.get(id),
+      after
+    }
+    this.#counted?.(counted)
+    if (after === undefined) this.rows.delete(id)
+    else this.rows.set(id, after)
+    return counted
+  }
+}
+
+function rowAfter (one: Written, row: PlainRow | undefined): PlainRow | undefined {
+  if (one.type === ControlType.put || one.type === ControlType.relocated) return rowOf(one)
+  if (one.type !== ControlType.change || row === undefined) return undefined
+  const valueOf = (column: keyof typeof Changed): number => ((one.which & Changed[column]) === 0 ? row : one)[column]
+  return {
+    due: valueOf('due'),
+    state: valueOf('state'),
+    priority: valueOf('priority'),
+    attempts: valueOf('attempts'),
+    crashes: valueOf('crashes'),
+    token: valueOf('token'),
+    ownId: row.ownId,
+    tube: row.tube,
+    bodyBytes: row.bodyBytes,
+    optional: one.optional === none ? row.optional : present({ ...row.optional, ...one.optional })
+  }
+}
+
+function rowOf (
+  { due, state, priority, attempts, crashes, token, ownId, tube, bodyBytes, optional }: Written
+): PlainRow {
+  return { due, state, priority, attempts, crashes, token, ownId, tube, bodyBytes, optional }
+}
+
+const none: OptionalColumns = {}
+
+/** Leaves out the columns whose values say that they are absent. */
+function present (columns: OptionalColumns): OptionalColumns {
+  return Object.fromEntries(Object.entries(columns).filter(([, value]) => Boolean(value)))
 }
 
 export function plainRowOf ({ rows }: PendingStore, row: number): PlainRow {
@@ -105,10 +191,12 @@ export function plainRowOf ({ rows }: PendingStore, row: number): PlainRow {
     state: rows.state(row),
     priority,
     attempts,
+    crashes: rows.jobs?.crashes(row) ?? 0,
     token,
     ownId: idempotencyKey,
     tube: rows.jobs?.tube(row) ?? '',
-    bodyBytes: rows.bodyBytes(row)
+    bodyBytes: rows.place(row).bytes,
+    optional: rows.optional.of(row) ?? none
   }
 }
 
@@ -116,17 +204,38 @@ export function plainRowOf ({ rows }: PendingStore, row: number): PlainRow {
 export function difference (id: number, found: PlainRow | undefined, right: PlainRow | undefined): string | undefined {
   if (right === undefined) return found === undefined ? undefined : `has message ${id}, which has ended`
   if (found === undefined) return `lacks message ${id}`
-  for (const column of Object.keys(right) as Array<keyof PlainRow>) {
-    if (found[column] !== right[column]) {
-      return `says of message ${id} that ${column} is ${found[column]}, where ${right[column]} is right`
+  const wrong = wrongColumn(found, right) ?? wrongColumn(found.optional, right.optional)
+  return wrong === undefined ? undefined : `says of message ${id} that ${wrong}`
+}
+
+function wrongColumn<Columns extends object> (found: Columns, right: Columns): string | undefined {
+  for (const columns of [right, found]) {
+    for (const column in columns) {
+      if (column === 'optional' || found[column] === right[column]) continue
+      return `${column} is ${String(found[column])}, where ${String(right[column])} is right`
     }
   }
   return undefined
 }
 
+/** For the trace. */
+export function describeStep ({ entry, entries }: Step): string {
+  const describe = ({ type, id, outcome, after }: Counted): string =>
+    `${type} of ${id}: ${
+      after === undefined ? `outcome ${outcome}` : JSON.stringify(after, (_, value) => value || undefined)
+    }`
+  return [`at ${entry.base}${entry.hidden === undefined ? '' : `, date ${dateOf(entry)}`}`, ...entries.map(describe)]
+    .join('\n    ')
+}
+
+/** Returns the leader's date when it appended a batch of entries. */
+export const dateOf = ({ hidden }: Entry): number => baseTimestampOf(hidden!, 0)
+
+const flagsOf = (hidden: Uint8Array): number => hidden[hiddenValueAt(hidden, 0) + 1]!
+
 /** Whether it counts only with the batch behind it. */
 export function isJoined ({ hidden }: Entry): boolean {
-  return hidden !== undefined && (hidden[hiddenValueAt(hidden, 0) + 1]! & joinedFlag) !== 0
+  return hidden !== undefined && (flagsOf(hidden) & joinedFlag) !== 0
 }
 
 const known = new WeakMap<Entry, readonly Written[]>()
@@ -147,8 +256,24 @@ export function readEntries (entry: Entry, base: number): readonly Written[] {
   const cursor = new EntryCursor()
   cursor.open(hiddenTypeOf(hidden, 0), hidden, hiddenValueAt(hidden, 0), base)
   while (cursor.next()) {
-    const { type, id, due, state, priority, attempts, token, idempotencyKey, tube, bodyBytes, which } = cursor
-    entries.push({ type, id, due, state, priority, attempts, token, ownId: idempotencyKey, tube, bodyBytes, which })
+    const { type, id, which, outcome, due, state, priority, attempts, crashes, token, tube, bodyBytes } = cursor
+    const [ownId, optional] = [cursor.idempotencyKey, cursor.optional === undefined ? none : { ...cursor.optional }]
+    entries.push({
+      type,
+      id,
+      which,
+      outcome,
+      due,
+      state,
+      priority,
+      attempts,
+      crashes,
+      token,
+      ownId,
+      tube,
+      bodyBytes,
+      optional
+    })
   }
   return entries
 }

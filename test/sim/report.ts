@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { inspect } from 'node:util'
 import { journalLine } from './journal-shape.ts'
 import type { SeedResult } from './run-seed.ts'
-import type { CompactionCounts, Outcome } from './simulation.ts'
+import type { CompactionCounts, Outcome, SimulationOptions } from './simulation.ts'
 import { Violation } from './world.ts'
 import type { Shape } from './swarm.ts'
 
@@ -26,10 +26,15 @@ export function outcomeLine (outcome: Outcome, tookMs: number): string {
     ...generations === 0 ? [] : [`${generations} places in generations of groups`],
     ...outcome.compaction[0] === 0 ? [] : [compactionLine(outcome.compaction)],
     ...outcome.journal[0] === 0 ? [] : [journalLine(outcome.journal)],
+    ...[...outcome.workflows].filter(([, count]) => count > 0).map(([name, count]) => `${count} ${name}`),
     `digest ${digest}`,
     `${Math.round(tookMs)} ms`
   ].join('  ')
 }
+
+/** Returns the flag that selects the shape of a run, if it has one. */
+export const shapeFlagsOf = (options: Pick<SimulationOptions, 'compaction' | 'journal' | 'workflows'>): string[] =>
+  (['compaction', 'journal', 'workflows'] as const).filter(name => options[name]).slice(0, 1).map(name => `--${name}`)
 
 export function compactionLine ([rounds, swaps, purges, restarts]: CompactionCounts): string {
   return `${rounds} rounds, ${swaps} swaps, ${purges} purges, ${restarts} edition restarts`
@@ -60,6 +65,8 @@ export function shapeLine (shape: Shape): string {
       shape.compaction === undefined
         ? ''
         : `compaction ${inspect(shape.compaction, { breakLength: Infinity, compact: true })}, `
+    }${
+      shape.workflows === undefined ? '' : `workflows ${JSON.stringify(shape.workflows)}, `
     }client ${clientLatencyMs} ms, disk ${diskMs} ms, links ${weather.latencyMs} ms`
 }
 

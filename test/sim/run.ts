@@ -2,11 +2,11 @@
  * Runs seeds and says what came of them.
  *
  * `npm run sim -- [--seed N] [--count N] [--trace [--from SECONDS]] [--mutation NAME] [--scenario NAME]
- * [--compaction | --journal]`
+ * [--compaction | --journal | --workflows]`
  */
 import { parseArgs } from 'node:util'
 import { mutationOf } from './mutations/all.ts'
-import { failureLines, outcomeLine, shapeLine } from './report.ts'
+import { failureLines, outcomeLine, shapeFlagsOf, shapeLine } from './report.ts'
 import { runSeed } from './run-seed.ts'
 import { scenarioOf } from './scenarios/all.ts'
 import { Trace } from './trace.ts'
@@ -20,7 +20,8 @@ const { values } = parseArgs({
     mutation: { type: 'string' },
     scenario: { type: 'string' },
     compaction: { type: 'boolean', default: false },
-    journal: { type: 'boolean', default: false }
+    journal: { type: 'boolean', default: false },
+    workflows: { type: 'boolean', default: false }
   }
 })
 const number = (name: 'seed' | 'count' | 'from'): number => {
@@ -31,14 +32,13 @@ const number = (name: 'seed' | 'count' | 'from'): number => {
 
 const mutation = values.mutation === undefined ? undefined : mutationOf(values.mutation)
 const scenario = values.scenario === undefined ? undefined : scenarioOf(values.scenario)
-const { compaction, journal } = values
-const replay = (compaction ? ' --compaction' : journal ? ' --journal' : '') + (['mutation', 'scenario'] as const)
+const replay = shapeFlagsOf(values).map(flag => ` ${flag}`).join('') + (['mutation', 'scenario'] as const)
   .map(name => values[name] === undefined ? '' : ` --${name} ${values[name]}`).join('')
 const first = number('seed')
 let failed = 0
 for (let seed = first; seed < first + number('count'); seed++) {
   const trace = values.trace ? new Trace(line => process.stdout.write(`${line}\n`), number('from') * 1e6) : undefined
-  const { shape, outcome, error, tookMs } = await runSeed(seed, { trace, mutation, scenario, compaction, journal })
+  const { shape, outcome, error, tookMs } = await runSeed(seed, { ...values, trace, mutation, scenario })
   if (outcome !== undefined) console.log(outcomeLine(outcome, tookMs))
   else {
     failed++

@@ -10,6 +10,7 @@ import { createSharedSlots } from '../../src/runtime/shared-slots.ts'
 import { createBuckets } from '../../src/runtime/shared-buckets.ts'
 import { createTopicMetrics } from '../../src/base/metrics/topic-metrics.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
+import type { ZoneTable } from '../../src/base/timing/zones.ts'
 import { featureRange } from '../../src/base/versions.ts'
 import { findMembership } from '../../src/discovery/find-membership.ts'
 import { raftAddresses } from '../../src/discovery/newcomer.ts'
@@ -77,6 +78,7 @@ export interface SimBrokerOptions {
   readonly diskMs: number
   /** All brokers of the world have the same date, as long as no fault changes it. */
   readonly hasDate: boolean
+  readonly zones?: ZoneTable
 }
 
 export function raftAddress (broker: number): string {
@@ -98,13 +100,15 @@ export class SimBroker {
   readonly #peers: PeerNetwork
   readonly #config: BrokerConfig
   readonly #random: RandomSource
+  readonly #zones: ZoneTable | undefined
   #directory: DataDirectory | undefined
   /** The run that was told to stop. Its start fails if it has not finished, which is no reason to start again. */
   #stopping: Incarnation | undefined
   #incarnations = 0
   #boots = 1
 
-  constructor ({ number, world, clients, peers, founders, config, lowered, diskMs, hasDate }: SimBrokerOptions) {
+  constructor ({ number, world, clients, peers, founders, config, lowered, diskMs, hasDate, zones }: SimBrokerOptions) {
+    this.#zones = zones
     this.number = number
     this.#world = world
     this.#clients = clients
@@ -327,6 +331,7 @@ export class SimBroker {
       random: this.#random,
       disk: this.disk,
       diskIsShared: false,
+      zones: this.#zones,
       log: simLogger(this.#world, this.number),
       transport: this.#peers.transport(incarnation),
       calls: new PeerCalls({

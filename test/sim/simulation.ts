@@ -24,10 +24,12 @@ import { Pruner } from './clients/pruner.ts'
 import { SimClient } from './clients/sim-client.ts'
 import { SlotClient } from './clients/slot-client.ts'
 import { Transactions } from './clients/transactions.ts'
+import { conditionsTopic, Workflows } from './clients/workflows.ts'
 import { ClientNetwork } from './client-network.ts'
 import { copyMessageBytes } from './compaction-pace.ts'
 import { awaitRest } from './compaction-rest.ts'
 import { compactedShapeOf, playPrelude } from './compaction-shape.ts'
+import { denseShapeOf } from './dense-shape.ts'
 import type { Battlefield } from './faults/fault-kind.ts'
 import type { GroupView } from './group-view.ts'
 import { IdleWeek } from './idle-week.ts'
@@ -43,6 +45,7 @@ import { type DelaysShape, type Shape, shapeOf } from './swarm.ts'
 import type { Trace } from './trace.ts'
 import { undoAll } from './undo.ts'
 import { Watch } from './watch.ts'
+import { zoneTableOf } from './zone-tables.ts'
 import { World } from './world.ts'
 
 /** How often replicas completed a round, swapped segments, purged in a swap, and started a copy over. */
@@ -60,6 +63,8 @@ export interface Outcome {
   readonly records: number
   readonly compaction: CompactionCounts
   readonly journal: JournalCounts
+  /** How often each feature of schedules, conditions and flows was used. It is empty in a run without them. */
+  readonly workflows: ReadonlyMap<string, number>
   readonly events: number
   readonly digest: string
 }
@@ -74,6 +79,8 @@ export interface SimulationOptions {
   readonly compaction?: boolean | undefined
   /** Whether the seed is a short one that concentrates on journals. */
   readonly journal?: boolean | undefined
+  /** Whether the seed is a short one with all of schedules, conditions and flows. */
+  readonly workflows?: boolean | undefined
 }
 
 /**
@@ -111,10 +118,16 @@ export class Simulation {
   readonly #journalCounts: JournalCounts = [0, 0, 0, 0]
   #offsets = 0
 
-  constructor (seed: number, { trace, mutation, scenario, compaction, journal }: SimulationOptions = {}) {
+  constructor (seed: number, { trace, mutation, scenario, compaction, journal, workflows }: SimulationOptions = {}) {
     this.#mutation = mutation
     const world = this.world = new World(seed, trace)
-    const draw = compaction === true ? compactedShapeOf : journal === true ? journalShapeOf : shapeOf
+    const draw = compaction === true
+      ? compactedShapeOf
+      : journal === true
+      ? journalShapeOf
+      : workflows === true
+      ? denseShapeOf
+      : shapeOf
     const shape = this.shape = scenario === undefined ? draw(world) : shapeOfScenario(scenario)
     this.#scenario = scenario
     this.#nemesis = new Nemesis(world)
@@ -122,7 +135,8 @@ export class Simulation {
     const peers = this.#peers = new PeerNetwork(world, { ...shape.weather })
     const numbers = Array.from({ length: shape.brokers }, (_, i) => i + 1)
     const founders = shape.apart ? [] : numbers
-    const hasDate = shape.ages || (shape.delays ?? shape.jobs ?? shape.transactions ?? shape.compaction) !== undefined
+    const hasDate = shape.ages ||
+      (shape.delays ?? shape.jobs ?? shape.transactions ?? shape.compaction ?? shape.workflows) !== undefined
     this.brokers = numbers.map(number => new SimBroker({
       number,
       world,
@@ -132,7 +146,8 @@ export class Simulation {
       config: shape.config,
       lowered: shape.compaction === undefined ? {} : { performanceMaxBatchBytes: copyMessageBytes },
       diskMs: shape.diskMs,
-      hasDate
+      hasDate,
+      zones: zoneTableOf(shape.workflows?.zoneHours[number - 1])
     }))
     this.#watch = new Watch(world, this.brokers, shape, this.#nemesis)
     this.#ledgerOptions = {
@@ -150,7 +165,7 @@ export class Simulation {
     const takeOut = this.#mutation?.inject()
     const restorePace = undoAll(
       pace(this.world, this.brokers, this.shape),
-      paceJournals(this.world, this.#journalCounts, this.#scenario === undefined)
+      paceJournals(this.world, this.#journalCounts, this.#scenario === undefined && this.shape.isBrief !== true)
     )
     this.#watch.begin()
     try {
@@ -172,7 +187,7 @@ export class Simulation {
     if (!parts.every(({ ready }) => ready())) world.violate('Liveness', `no topic after ${beginMs} ms without faults`)
     for (const { start } of parts) start()
     const compacted = parts[0]!.compactedGroup()
-    this.#haveFaults(compacted)
+    this.#haveFaults(compacted, parts[0]!.workflows)
     const faultsEndMs = world.nowMs
     for (const { probe } of parts) probe()
     world.run(faultsEndMs + recoveryMsMax, () => parts.every(({ takesWrites }) => takesWrites()))
@@ -209,12 +224,15 @@ export class Simulation {
     // A leader shows readers only what its own disk has, though its followers may have committed more.
     world.run(Math.max(...this.brokers.map(({ faults }) => faults.delayedUntilMs)) + diskCatchUpMs)
     for (const { readAll } of parts) readAll()
+    const { workflows } = parts[0]!
+    workflows?.drain()
     world.run(lastMs, () => parts.every(({ allRead }) => allRead()))
     for (const { allRead, name } of parts) {
       if (!allRead()) {
         world.violate('Liveness', `${name}: what is there cannot be read ${endMs} ms after the last write`)
       }
     }
+    if (workflows?.hasEnded === false) world.run(Infinity, () => workflows.hasEnded)
     if (compacted !== undefined) awaitRest(world, brokers, compacted, shape.compaction!)
     this.#watch.finish()
     for (const { transactions } of parts) transactions?.finish()
@@ -236,19 +254,28 @@ export class Simulation {
       records: report.records,
       compaction: [total('round-done'), total('swapped'), total('purged'), total('copy-restarted')],
       journal: this.#journalCounts,
+      workflows: workflows === undefined ? new Map() : this.#watch.workflows.counts,
       events: world.events,
       digest: world.digest.hex
     }
   }
 
-  #haveFaults (compacted: GroupView | undefined): void {
+  #haveFaults (compacted: GroupView | undefined, workflows: Workflows | undefined): void {
     const { world, shape, brokers } = this
     const { faults: kinds, faultCount: count, faultsMs: withinMs, faultMsMax } = shape
     const field = { world, brokers, clients: this.#clients, peers: this.#peers, random: world.random('nemesis') }
     if (compacted !== undefined && this.#scenario === undefined) playPrelude(field, this.#nemesis, compacted, shape)
     const endMs = world.nowMs + withinMs
     const lossesMax = shape.flush === 'always' ? Infinity : 1
-    this.#nemesis.unleash({ ...field, kinds, count, withinMs, faultMsMax, lossesMax })
+    this.#nemesis.unleash({
+      ...field,
+      kinds,
+      count,
+      withinMs,
+      faultMsMax,
+      lossesMax,
+      aim: () => workflows?.drawLeader()
+    })
     if (this.#scenario !== undefined) this.#play(this.#scenario, field)
     world.run(Math.max(endMs, world.nowMs))
   }
@@ -325,18 +352,21 @@ export class Simulation {
         })]
     const changePauseMs = shape.compaction === undefined ? shape.changePauseMs : Infinity
     const operators = [...operator('all', changePauseMs), ...operator('settings', shape.settingsPauseMs)]
-    if (groups !== undefined && !shape.apart && shape.changePauseMs !== Infinity) {
-      const replicas = Math.min(internalReplicas, members.length)
-      operators.push(new Operator({
-        client: client('operator-groups', groupsTopic.name),
-        ledger,
-        partitions: groups.homes,
-        replicasMin: replicas,
-        replicasMax: replicas,
-        pauseMs: shape.changePauseMs,
-        changes: 'places'
-      }))
-    }
+    const internal = Math.min(internalReplicas, members.length)
+    /** Returns the operator that moves the replicas of these partitions, if any are moved in this run. */
+    const mover = (role: string, topic: string, partitions: readonly number[], replicas?: number): Operator[] =>
+      shape.apart || shape.changePauseMs === Infinity
+        ? []
+        : [new Operator({
+          client: client(`operator-${role}`, topic),
+          ledger,
+          partitions,
+          replicasMin: replicas ?? movedTo,
+          replicasMax: replicas ?? Math.max(movedTo, Math.min(members.length, 3)),
+          pauseMs: shape.changePauseMs,
+          changes: 'places'
+        })]
+    if (groups !== undefined) operators.push(...mover('groups', groupsTopic.name, groups.homes, internal))
     const delays = shape.delays === undefined
       ? undefined
       : new Delays({
@@ -347,16 +377,8 @@ export class Simulation {
         onBatch,
         tell: what => this.#watch.tell(what)
       })
-    if (delays !== undefined && !shape.apart && shape.changePauseMs !== Infinity) {
-      operators.push(new Operator({
-        client: client('operator-delays', delaysTopic),
-        ledger,
-        partitions: [...Array(shape.delays!.partitions).keys()],
-        replicasMin: movedTo,
-        replicasMax: Math.max(movedTo, Math.min(members.length, 3)),
-        pauseMs: shape.changePauseMs,
-        changes: 'places'
-      }))
+    if (delays !== undefined) {
+      operators.push(...mover('delays', delaysTopic, [...Array(shape.delays!.partitions).keys()]))
     }
     const transactions = shape.transactions === undefined
       ? undefined
@@ -374,27 +396,10 @@ export class Simulation {
         onBatch,
         tell: what => this.#watch.tell(what)
       })
-    if (transactions !== undefined && !shape.apart && shape.changePauseMs !== Infinity) {
-      const replicas = Math.min(internalReplicas, members.length)
+    if (transactions !== undefined) {
       operators.push(
-        new Operator({
-          client: client('operator-transfers', transfersTopic),
-          ledger,
-          partitions: [...Array(shape.transactions!.partitions).keys()],
-          replicasMin: movedTo,
-          replicasMax: Math.max(movedTo, Math.min(members.length, 3)),
-          pauseMs: shape.changePauseMs,
-          changes: 'places'
-        }),
-        new Operator({
-          client: client('operator-transactions', transactionsTopic.name),
-          ledger,
-          partitions: transactions.homes,
-          replicasMin: replicas,
-          replicasMax: replicas,
-          pauseMs: shape.changePauseMs,
-          changes: 'places'
-        })
+        ...mover('transfers', transfersTopic, [...Array(shape.transactions!.partitions).keys()]),
+        ...mover('transactions', transactionsTopic.name, transactions.homes, internal)
       )
     }
     const jobs = shape.jobs === undefined
@@ -481,6 +486,11 @@ export class Simulation {
         changes: 'places'
       }))
     }
+    const workflows = shape.workflows && new Workflows({ shape, brokers: members, client, ledger, watch: this.#watch })
+    if (workflows !== undefined) {
+      whenRaised(() => workflows.prepare())
+      operators.push(...mover('conditions', conditionsTopic, [0]))
+    }
     const probes = keys.map((_, partition) => new Producer({
       client: client(`probe-${partition}`),
       ledger,
@@ -515,10 +525,11 @@ export class Simulation {
       client,
       ready: () =>
         created === 1 + Number(delays !== undefined) + Number(transactions !== undefined) &&
-        (compacted === undefined || compactedGroup() !== undefined),
+        (compacted === undefined || compactedGroup() !== undefined) && workflows?.isReady !== false,
       compactedGroup,
       groups,
       transactions,
+      workflows,
       start: () => {
         for (const one of [...producers, ...consumers, ...operators, ...slotClients]) one.start()
         groups?.start()
@@ -526,6 +537,7 @@ export class Simulation {
         transactions?.start()
         jobs?.start()
         compacted?.start()
+        workflows?.start()
       },
       probe: () => {
         groups?.calm()
@@ -535,10 +547,11 @@ export class Simulation {
         transactions?.calm()
         jobs?.probe()
         compacted?.probe()
+        workflows?.probe()
       },
       takesWrites: () =>
         probes.every(probe => probe.acknowledged > 0) && delays?.takesWrites !== false && jobs?.takesWrites !== false &&
-        compacted?.takesWrites !== false,
+        compacted?.takesWrites !== false && workflows?.takesWrites !== false,
       stop: () => {
         for (const one of [...producers, ...consumers, ...pruners, ...slotClients]) one.stop()
         groups?.stop()
@@ -546,10 +559,11 @@ export class Simulation {
         transactions?.stop()
         jobs?.stop()
         compacted?.stop()
+        workflows?.stop()
       },
       idle: () =>
         producers.every(producer => producer.inFlight === 0) && delays?.isIdle !== false && jobs?.isIdle !== false &&
-        transactions?.areIdle !== false && compacted?.isIdle !== false,
+        transactions?.areIdle !== false && compacted?.isIdle !== false && workflows?.isIdle !== false,
       readAll: () => {
         last = new LastReader({ client: client('last'), ledger, keys, onBatch })
         last.start()
@@ -580,6 +594,7 @@ const topicsOfSubjects: Readonly<Record<Subject, string>> = {
   delays: delaysTopic,
   transfers: transfersTopic,
   compacted: compactedTopic,
+  conditions: conditionsTopic,
   groups: groupsTopic.name,
   jobs: jobsTopic.name,
   transactions: transactionsTopic.name
@@ -605,6 +620,7 @@ interface Part {
   readonly client: (role: string, topic?: string) => SimClient
   readonly groups: Groups | undefined
   readonly transactions: Transactions | undefined
+  readonly workflows: Workflows | undefined
   ready(): boolean
   /** Undefined if no topic is compacted. */
   compactedGroup(): GroupView | undefined

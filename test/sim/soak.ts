@@ -3,15 +3,16 @@
  * code: a run that was stopped goes on where it was, and several add up.
  *
  * `npm run sim:soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]
- * [--compaction | --journal]`
+ * [--compaction | --journal | --workflows]`
  *
  * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. With `--compaction`
  * every seed has a compacted topic, and the file is `<state>-compaction.txt`. With `--journal` the seeds are short
- * and concentrate on journals, and the file is `<state>-journal.txt`.
+ * and concentrate on journals, and the file is `<state>-journal.txt`. With `--workflows` they are short
+ * too, and each has schedules, conditions and flows; the file is `<state>-workflows.txt`.
  *
  * ```
  *  <state>.txt      seed  ok|INVARIANT  digest  operations  events  milliseconds  rounds  swaps  purges  restarts
- *                   journaled groups  reused files  failed journals  files replayed
+ *                   journaled groups  reused files  failed journals  files replayed  NAME=COUNT …
  * ```
  */
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -20,7 +21,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { parseArgs } from 'node:util'
 import { journalLine } from './journal-shape.ts'
-import { compactionLine, failureLines, replicatedState } from './report.ts'
+import { compactionLine, failureLines, replicatedState, shapeFlagsOf } from './report.ts'
 import { runSeed } from './run-seed.ts'
 import { Violation } from './world.ts'
 
@@ -33,13 +34,13 @@ const { values } = parseArgs({
     first: { type: 'string', default: '1' },
     compaction: { type: 'boolean', default: false },
     journal: { type: 'boolean', default: false },
+    workflows: { type: 'boolean', default: false },
     /** Of a worker: the seeds it takes, every `step` from here on. */
     from: { type: 'string' },
     step: { type: 'string', default: '1' }
   }
 })
-const { compaction, journal } = values
-const flags = compaction ? ['--compaction'] : journal ? ['--journal'] : []
+const flags = shapeFlagsOf(values)
 const reportEvery = 100
 const minutesDefault = 10
 
@@ -53,11 +54,14 @@ async function work (from: number, step: number): Promise<void> {
   // Without its parent nobody reads what it says.
   process.on('disconnect', () => stop.abort())
   for (let seed = from; !stop.signal.aborted; seed += step) {
-    const { outcome, error, tookMs } = await runSeed(seed, { compaction, journal })
+    const { outcome, error, tookMs } = await runSeed(seed, values)
     const what = error === undefined ? 'ok' : error instanceof Violation ? error.invariant : 'NoUncaughtError'
     const { ok = 0, failed = 0, unknown = 0 } = outcome?.operations ?? {}
     const counts = [ok + failed + unknown, outcome?.events ?? 0, Math.round(tookMs), ...outcome?.compaction ?? []]
-    console.log([seed, what, outcome?.digest ?? '-', ...counts, ...outcome?.journal ?? []].join('  '))
+    const named = [...outcome?.workflows ?? [], ...values.workflows ? outcome?.faults ?? [] : []].map(pair =>
+      pair.join('=')
+    )
+    console.log([seed, what, outcome?.digest ?? '-', ...counts, ...outcome?.journal ?? [], ...named].join('  '))
     if (error !== undefined) console.error(failureLines(seed, error, flags.map(flag => ` ${flag}`).join('')).join('\n'))
   }
   // The channel to the parent would keep this process.
@@ -101,11 +105,22 @@ async function soak (): Promise<void> {
   console.log(summary(seeds, failures, performance.now() - started))
   const all = before.filter(([, what]) => what !== 'ok').length + failures
   console.log(`${before.length + seeds} seeds of state ${state} in all, ${all} with a violation`)
-  const total = (column: number): number => rowsIn(path).reduce((sum, row) => sum + Number(row[column] ?? 0), 0)
-  if (compaction) console.log(compactionLine([total(6), total(7), total(8), total(9)]))
+  const rows = rowsIn(path)
+  const total = (column: number): number => rows.reduce((sum, row) => sum + Number(row[column] ?? 0), 0)
+  if (total(6) > 0) console.log(compactionLine([total(6), total(7), total(8), total(9)]))
   console.log(journalLine([total(10), total(11), total(12), total(13)]))
+  for (const line of namedCountLines(rows)) console.log(line)
   if (isWorkerLost) console.error('A worker ended before the soak did.')
   if (failures > 0 || isWorkerLost) process.exitCode = 1
+}
+
+/** Returns for each `NAME=COUNT` its total, and the number of seeds in which it is above 0. */
+function namedCountLines (rows: readonly string[][]): string[] {
+  const pairs = rows.flat().filter(word => word.includes('=')).map(word => word.split('='))
+  return Array.from(Map.groupBy(pairs, ([name]) => name!), ([name, all]) => {
+    const counts = all.map(([, count]) => Number(count)).filter(count => count > 0)
+    return `${String(counts.reduce((sum, count) => sum + count, 0)).padStart(9)} ${name} in ${counts.length} seeds`
+  })
 }
 
 function rowsIn (path: string): string[][] {

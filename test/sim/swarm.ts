@@ -5,8 +5,10 @@ import { pendingLevel } from '../../src/base/domain/pending-level.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import { dedupLevel, featureRange, firstFeatureLevel } from '../../src/base/versions.ts'
 import type { CompactionShape } from './compaction-shape.ts'
+import { dateFaults } from './faults/date-faults.ts'
 import { faultKinds, type FaultKind } from './nemesis.ts'
 import type { Weather } from './peer-network.ts'
+import { drawWorkflows, type WorkflowsShape } from './workflow-shape.ts'
 import type { World } from './world.ts'
 
 export interface ClientShape {
@@ -106,6 +108,8 @@ export interface Shape extends Schedule {
   readonly ages: boolean
   /** The least growth of a coordinator's log between two snapshots. */
   readonly snapshotBytesMin: number
+  /** Whether retention and relocation act within a second or two, and without the cost of many tiny files. */
+  readonly isBrief?: boolean
   /** The interval of liveness pings between brokers. */
   readonly pingMs: number
   /** The number of partitions of the internal topics for groups and for transactions. */
@@ -149,6 +153,8 @@ export interface Shape extends Schedule {
   readonly transactions: TransactionsShape | undefined
   /** Left out if no topic is compacted. */
   readonly compaction?: CompactionShape
+  /** Left out if there are no schedules, conditions and flows. */
+  readonly workflows?: WorkflowsShape | undefined
 }
 
 type Features = Pick<Shape, 'deduplicated' | 'ordered' | 'groups' | 'delays' | 'jobs' | 'transactions'>
@@ -180,6 +186,8 @@ const groupsShare = 0.2
 const delaysShare = 0.2
 /** Of all seeds, those with jobs. */
 const jobsShare = 0.15
+/** Of all seeds, those with schedules, conditions and flows. */
+const workflowsShare = 0.2
 /** Of all seeds, those with transactions. */
 const transactionsShare = 0.2
 /** Of all seeds, those in which the topic leaves out messages that come again. */
@@ -198,12 +206,26 @@ export function shapeOf (world: World): Shape {
     transactions: drawTransactions(world.random('transaction'))
   }
   const schedule = world.random('schedule').next() < longShare ? longSchedule : shortSchedule
-  return {
+  const shape = {
     ...lookIntoCorners(drawShape(world.random('shape'), schedule), world.random('corners')),
     ...features,
     level: drawLevel(world.random('level'), lowestLevelOf(features)),
     ages: world.random('ages').next() < agesShare,
     internalPartitions: world.random('internal-partitions').next() < allPartitionsShare ? 16 : 2
+  }
+  return withWorkflows(shape, world.random('workflows'))
+}
+
+/** Their invariants follow one job queue, so there is one cluster. Their schedules leave it no idle week. */
+function withWorkflows (shape: Shape, random: RandomSource): Shape {
+  if (random.next() >= workflowsShare) return shape
+  return {
+    ...shape,
+    workflows: drawWorkflows(random, 200 + 400 * random.next()),
+    level: newestLevel,
+    ages: false,
+    brokers: shape.apart ? 1 : shape.brokers,
+    faults: [...shape.faults, ...dateFaults.filter(() => random.next() < 0.3)]
   }
 }
 

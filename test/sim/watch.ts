@@ -16,16 +16,19 @@ import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { skewMsOf } from './broker-clock.ts'
 import type { OnBatch } from './clients/fetched.ts'
 import type { OnAcknowledged, Place } from './clients/ledger.ts'
-import { compactedTimeoutMs } from './clients/compacted.ts'
+import { CommittedSteps } from './committed-steps.ts'
 import { compactionOf, originalsOf, recordsOf } from './compaction-view.ts'
 import { entriesIn, entryOf } from './entries.ts'
 import { type Entry, GroupView, indexAt, ReplicaView } from './group-view.ts'
 import { invariants } from './invariants.ts'
 import { type Invariant, type Listeners, listenersOf } from './invariant.ts'
 import type { Nemesis } from './nemesis.ts'
+import { describeStep, type Step } from './pending-view.ts'
 import type { SimBroker } from './sim-broker.ts'
 import type { Shape } from './swarm.ts'
 import { watchPending } from './watch-pending.ts'
+import { WorkflowCounts } from './workflow-counts.ts'
+import { transactionTimeoutMsOf } from './workflow-shape.ts'
 import type { World } from './world.ts'
 
 /** Clocks that differ by less count as sound. */
@@ -34,10 +37,13 @@ const skewMsMax = 500
 export class Watch {
   readonly onBatch: OnBatch
   readonly onAcknowledged: OnAcknowledged
+  readonly workflows = new WorkflowCounts()
   readonly #world: World
   readonly #brokers: readonly SimBroker[]
   readonly #apart: boolean
-  readonly #compacts: boolean
+  readonly #keepsBatches: boolean
+  /** Undefined in a run without workflows. */
+  readonly #steps: CommittedSteps | undefined
   readonly #invariants: readonly Invariant[]
   readonly #observed: Listeners
   readonly #groups = new Map<string, GroupView>()
@@ -51,23 +57,32 @@ export class Watch {
     this.#world = world
     this.#brokers = brokers
     this.#apart = shape.apart
-    this.#compacts = shape.compaction !== undefined
+    this.#keepsBatches = (shape.compaction ?? shape.workflows) !== undefined
+    this.#steps = shape.workflows && new CommittedSteps(() => world.nowMs, (group, step) => {
+      world.tell('step', 0, () => `${group.name} ${describeStep(step)}`)
+      for (const invariant of this.#observed.stepped) invariant.stepped(group, step)
+    })
+    const hasNoted = (note: string): boolean => brokers.some(({ number }) => world.noted(note, number) > 0)
     const { loses, delays } = shape.weather
     const hasSameDate = (): boolean => skewMsOf(brokers.map(({ clock }) => clock)) < skewMsMax
-    this.#invariants = invariants((name, message) => world.violate(name, message), {
+    const judges = invariants((name, message) => world.violate(name, message), {
       alwaysSynced: shape.flush === 'always',
       apart: shape.apart,
       isSound: shape.leadersStay ? broker => nemesis.isSound(broker) : undefined,
       putBackFromMs: broker => brokers[broker - 1]!.clock.putBackFromMs,
+      latestDateMs: () => Math.max(...brokers.flatMap(({ clock }) => [clock.wallMs(), clock.putBackFromMs])),
       nowMs: () => world.nowMs,
       soundFromMs: () => loses + delays === 0 && hasSameDate() ? nemesis.soundFromMs : Infinity,
       hasAged: () => world.noted('week-passes', 0) > 0,
-      hasIoFailed: () => brokers.some(({ number }) => world.noted('io-failed', number) > 0),
+      hasIoFailed: () => hasNoted('io-failed'),
+      hasDiskFilled: () => hasNoted('full-disk'),
+      hasClockStepped: () => ['clock-jump', 'clock-step', 'wrong-date'].some(hasNoted),
       isBelowFloor: broker => brokers[broker - 1]!.freeBytes < (shape.delays?.floorBytes ?? 0) / 4,
-      transactionTimeoutMs: shape.transactions?.timeoutMs ?? (this.#compacts ? compactedTimeoutMs : Infinity),
+      transactionTimeoutMs: transactionTimeoutMsOf(shape),
       metadataChangesMax: shape.config.raftControllerSnapshotFreq ?? Infinity,
       snapshotBytesMin: shape.snapshotBytesMin
     })
+    this.#invariants = [...judges, this.workflows]
     this.#observed = listenersOf(this.#invariants)
     this.onAcknowledged = (topicId, partition, batch) => {
       const group = this.#byKey.get(`${topicId}-${partition}`)
@@ -95,6 +110,11 @@ export class Watch {
   /** Returns the Raft group whose log lies in a folder of this name. */
   groupIn (folder: string): GroupView | undefined {
     return this.#byKey.get(folder)
+  }
+
+  /** Returns the rows that the committed entries of a partition make, in a run with workflows. */
+  rowsOf (group: GroupView): Step['rows'] {
+    return this.#steps!.follow(group)
   }
 
   get elections (): number {
@@ -151,7 +171,7 @@ export class Watch {
     Log.prototype.append = function (batch, term, lastOffsetDelta, maxTimestamp) {
       const view = watch.#byLog.get(this)
       const base = append.call(this, batch, term, lastOffsetDelta, maxTimestamp)
-      if (view !== undefined) watch.#appended(view, entryOf(batch, 0, base, term, watch.#compacts))
+      if (view !== undefined) watch.#appended(view, entryOf(batch, 0, base, term, watch.#keepsBatches))
       return base
     }
     Log.prototype.truncate = function (offset, out) {
@@ -352,7 +372,7 @@ export class Watch {
 
   #read ({ group, broker, log }: ReplicaView, { base, writtenSize }: Segment): Entry[] {
     const bytes = this.#brokers[broker - 1]!.disk.peek(segmentPath(log.directory, base, 'log'))
-    const entries = entriesIn(bytes, writtenSize, this.#compacts)
+    const entries = entriesIn(bytes, writtenSize, this.#keepsBatches)
     if (typeof entries !== 'number') return entries
     const where = `broker ${broker}, ${group.name}: segment ${base}`
     this.#world.violate('DiskIsSound', `${where} holds no sound batch at ${entries}`)
@@ -361,6 +381,7 @@ export class Watch {
 
   #appended (view: ReplicaView, stored: Entry): void {
     view.truncateTo(stored.base)
+    this.#steps?.appended(view.group, stored)
     for (const entry of this.#originalsOf(view, stored)) {
       view.add(entry)
       for (const invariant of this.#observed.appended) invariant.appended(view.group, view, entry)
@@ -478,6 +499,7 @@ export class Watch {
     for (const invariant of this.#observed.moved) {
       invariant.moved(view.group, view, { role, term, highWatermark, durableEnd, configurations: before })
     }
+    this.#steps?.follow(view.group)
     const takesLead = view.role === 'leader' && role !== 'leader'
     if (takesLead) view.group.transferred = false
     // What was cut off is out of the state, too, as soon as the log takes something again.

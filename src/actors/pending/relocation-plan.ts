@@ -14,10 +14,9 @@ import type { DiskSpace } from './disk-space.ts'
 
 /**
  * Old segments are worth emptying only if their dead bytes exceed their pending bytes by a margin, the *slack*. The
- * slack is the smaller of this many bytes and the size of `slackSegmentsMax` full segments.
+ * slack is the smaller of this many bytes and the size of `segmentsMax` full segments.
  */
-const slackBytesMax = 32 << 20
-const slackSegmentsMax = 4
+export const slackLimits = { bytesMax: 32 << 20, segmentsMax: 4 } // lower in simulations
 /**
  * Each segment counts as at least `1 / slackFilesMax` of the slack, however small it is. A few pending messages can
  * therefore keep only about this many small files from being deleted.
@@ -40,7 +39,7 @@ export function planRelocation (
   entryBytes: number,
   isCompacted = false
 ): number[] {
-  const baseSlack = Math.min(slackBytesMax, slackSegmentsMax * log.config.segmentBytesMax)
+  const baseSlack = Math.min(slackLimits.bytesMax, slackLimits.segmentsMax * log.config.segmentBytesMax)
   const slack = space.isShort ? Math.min(baseSlack, space.floorBytes / 8) : baseSlack
   const liveWeight = space.isShort ? 1 + 1 / livePerDeadMax : 2
   const { segments, logStartOffset } = log

@@ -4,25 +4,17 @@
  */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { jobsTopic } from '../../../src/base/domain/internal-topics.ts'
-import type { AnyApi, RequestToWrite } from '../../../src/protocol/api.ts'
 import { jobFinish } from '../../../src/protocol/apis/job-finish.ts'
 import { jobPut } from '../../../src/protocol/apis/job-put.ts'
-import { jobReserve } from '../../../src/protocol/apis/job-reserve.ts'
 import { jobTubes } from '../../../src/protocol/apis/job-tubes.ts'
-import type { Invariant } from '../invariant.ts'
 import type { JobHeld } from '../job-observations.ts'
 import type { JobsShape } from '../swarm.ts'
-import type { Ledger } from './ledger.ts'
-import type { Response, SimClient } from './sim-client.ts'
+import { JobCalls, type JobCallsOptions, to } from './job-calls.ts'
+import type { SimClient } from './sim-client.ts'
 
-export interface JobsOptions {
+export interface JobsOptions extends JobCallsOptions {
   readonly shape: JobsShape
-  readonly name: string
-  /** Tokens count from here, so that no two clusters of a run have the same one. */
-  readonly firstToken: number
   readonly client: (role: string, topic: string) => SimClient
-  readonly ledger: Ledger
-  readonly tell: (what: (invariant: Invariant) => void) => void
 }
 
 const tubes = ['a', 'b']
@@ -30,21 +22,16 @@ const ownIds = ['', '', '', 'x', 'y']
 const putMax = 3
 const reserveMax = 3
 const waitMs = 1000
-const timeoutMs = 4000
 const bytesMax = 300
-/** Clocks may be so much too fast. */
-const clockShare = 0.88
-const to = { deleted: 0, ready: 1, buried: 2, extended: 3 }
 
 export class Jobs {
   readonly #options: JobsOptions
+  readonly #calls: JobCalls
   readonly #putters: readonly SimClient[]
   readonly #workers: readonly SimClient[]
   readonly #keepers: readonly SimClient[]
   readonly #last: SimClient
   #stopped = false
-  #open = 0
-  #token: number
   #number = 0
   /** Since all faults are over. */
   #taken = 0
@@ -53,7 +40,7 @@ export class Jobs {
   constructor (options: JobsOptions) {
     const { shape, client } = options
     this.#options = options
-    this.#token = options.firstToken
+    this.#calls = new JobCalls(options)
     this.#putters = Array.from({ length: shape.putters }, (_, i) => client(`putter-${i}`, jobsTopic.name))
     this.#workers = Array.from({ length: shape.workers }, (_, i) => client(`worker-${i}`, jobsTopic.name))
     this.#keepers = ['keeper-0', 'keeper-1'].map(role => client(role, jobsTopic.name))
@@ -79,7 +66,7 @@ export class Jobs {
   }
 
   get isIdle (): boolean {
-    return this.#open === 0
+    return this.#calls.isIdle
   }
 
   // ---- at work
@@ -98,7 +85,7 @@ export class Jobs {
       body: Buffer.from(`${this.#number++} ${'x'.repeat(client.below(bytesMax))}`)
     }))
     const requestedMs = client.world.nowMs
-    this.#call(client, jobPut, { jobs }, response => {
+    this.#calls.call(client, jobPut, 0, { jobs }, response => {
       if (response?.errorCode === ErrorCode.NONE) {
         const { ids, known } = response
         const { name: place, tell } = this.#options
@@ -122,25 +109,19 @@ export class Jobs {
     })
   }
 
-  #work (client: SimClient, token = 0): void {
+  #work (client: SimClient, token = this.#calls.nextToken()): void {
     if (this.#stopped) return
     const again = (): void => {
       client.later(this.#options.shape.pauseMs * client.random.next(), () => this.#work(client))
     }
-    this.#reserve(
-      client,
-      token === 0 ? this.#nextToken() : token,
-      1 + client.below(reserveMax),
-      waitMs,
-      (held, token) => {
-        // Whoever was not answered may ask again, and gets the same jobs.
-        if (held === undefined) {
-          return client.refresh(() => client.random.next() < 0.7 ? this.#work(client, token) : this.#work(client))
-        }
-        for (const job of held) client.later(3000 * client.random.next() ** 2, () => this.#decide(client, job))
-        again()
+    this.#calls.reserve(client, { tubes, token, limit: 1 + client.below(reserveMax), maxWaitMs: waitMs }, held => {
+      // Whoever was not answered may ask again, and gets the same jobs.
+      if (held === undefined) {
+        return client.refresh(() => client.random.next() < 0.7 ? this.#work(client, token) : this.#work(client))
       }
-    )
+      for (const job of held) client.later(3000 * client.random.next() ** 2, () => this.#decide(client, job))
+      again()
+    })
   }
 
   #decide (client: SimClient, held: JobHeld): void {
@@ -192,14 +173,14 @@ export class Jobs {
     }
     for (const client of this.#keepers) {
       if (pauses) this.#pause(client, tube, done)
-      else this.#call(client, jobTubes, { tube, kick: 1 + client.below(5) }, done)
+      else this.#calls.call(client, jobTubes, 0, { tube, kick: 1 + client.below(5) }, done)
     }
   }
 
   #pause (client: SimClient, tube: string, done: () => void): void {
     const pauseMs = client.random.next() < 0.2 ? 0 : 100 * (1 + client.below(20))
     const requestedMs = client.world.nowMs
-    this.#call(client, jobTubes, { tube, pauseMs }, response => {
+    this.#calls.call(client, jobTubes, 0, { tube, pauseMs }, response => {
       const isPaused = response?.errorCode === ErrorCode.NONE && pauseMs > 0
       if (isPaused) this.#options.tell(invariant => invariant.tubePaused?.({ tube, pauseMs, requestedMs }))
       done()
@@ -216,29 +197,35 @@ export class Jobs {
     }
     const kick = (left: readonly string[], then: () => void): void => {
       if (left.length === 0) return then()
-      this.#call(
+      this.#calls.call(
         client,
         jobTubes,
+        0,
         { tube: left[0]!, pauseMs: 0 },
-        () => this.#call(client, jobTubes, { tube: left[0]!, kick: 1000 }, () => kick(left.slice(1), then))
+        () => this.#calls.call(client, jobTubes, 0, { tube: left[0]!, kick: 1000 }, () => kick(left.slice(1), then))
       )
     }
-    kick(tubes, () => this.#reserve(client, this.#nextToken(), 100, 100, held => {
-      if (held === undefined) return client.refresh(next)
-      let open = held.length
-      if (open === 0) return this.#check(next)
-      for (const job of held) {
-        this.#delete(client, job, () => {
-          if (--open === 0) next()
-        })
-      }
-    }))
+    kick(
+      tubes,
+      () => this.#calls.reserve(client, { tubes, token: this.#calls.nextToken(), limit: 100, maxWaitMs: 100 }, held => {
+        if (held === undefined) return client.refresh(next)
+        let open = held.length
+        if (open === 0) return this.#check(next)
+        for (const job of held) {
+          this.#delete(client, job, () => {
+            if (--open === 0) next()
+          })
+        }
+      })
+    )
   }
 
   #check (next: () => void): void {
-    this.#call(this.#last, jobTubes, {}, response => {
+    this.#calls.call(this.#last, jobTubes, 0, {}, response => {
       const isEmpty = response?.errorCode === ErrorCode.NONE &&
-        response.tubes.every(({ ready, delayed, reserved, buried }) => ready + delayed + reserved + buried === 0)
+        response.tubes.every(({ name, ready, delayed, reserved, buried }) =>
+          !tubes.includes(name) || ready + delayed + reserved + buried === 0
+        )
       if (!isEmpty) return next()
       this.areDone = true
       this.#options.tell(invariant => invariant.jobsEnded?.({ place: this.#options.name }))
@@ -246,43 +233,6 @@ export class Jobs {
   }
 
   // ---- how it asks
-
-  #nextToken (): number {
-    return ++this.#token
-  }
-
-  /** @param done  undefined: nobody knows whether jobs are reserved */
-  #reserve (
-    client: SimClient,
-    token: number,
-    limit: number,
-    maxWaitMs: number,
-    done: (held: JobHeld[] | undefined, token: number) => void
-  ): void {
-    const requestedMs = client.world.nowMs
-    this.#call(client, jobReserve, { tubes, limit, token, maxWaitMs }, response => {
-      if (response?.errorCode !== ErrorCode.NONE) return done(undefined, token)
-      const fromMs = client.world.nowMs
-      const held = response.jobs.map(({ id, ttrMs, body }): JobHeld => ({
-        place: this.#options.name,
-        id,
-        token,
-        worker: client.name,
-        text: Buffer.from(body).toString(),
-        requestedMs,
-        fromMs,
-        ttrMs: ttrMs * clockShare,
-        untilMs: requestedMs + ttrMs * clockShare
-      }))
-      client.world.note(
-        'jobs',
-        0,
-        () => `${client.name}: has ${held.map(({ id }) => id).join(' ')} with token ${token}`
-      )
-      for (const job of held) this.#options.tell(invariant => invariant.jobHeld?.(job))
-      done(held, token)
-    })
-  }
 
   #finish (
     client: SimClient,
@@ -293,32 +243,11 @@ export class Jobs {
     const { id, token } = held
     // From now on another one may have it.
     if (what.to !== to.extended) held.untilMs = Math.min(held.untilMs, client.world.nowMs)
-    this.#call(client, jobFinish, { jobs: [{ id, token, ...what }] }, response => {
+    this.#calls.call(client, jobFinish, 0, { jobs: [{ id, token, ...what }] }, response => {
       const job = response?.jobs[0]
       const isDone = job?.errorCode === ErrorCode.NONE ? job.isDone : undefined
       client.world.note('jobs', 0, () => `${client.name}: ${id} with token ${token} to ${what.to}: ${isDone}`)
       done(isDone)
     })
-  }
-
-  #call<A extends AnyApi> (
-    client: SimClient,
-    api: A,
-    request: RequestToWrite<A>,
-    done: (response: Response<A>) => void
-  ): void {
-    const leader = client.leaderOf(0) ?? client.anyServer()
-    this.#open++
-    client.call(leader, api, 0, request, response => {
-      const code = (response as { readonly errorCode: number } | undefined)?.errorCode
-      this.#options.ledger.count(code === undefined ? 'unknown' : code === ErrorCode.NONE ? 'ok' : 'failed')
-      // The call stays open until the invariants know its outcome: a delete without a response may have happened.
-      const end = (): void => {
-        this.#open--
-        done(response)
-      }
-      if (code === ErrorCode.NONE) end()
-      else client.refresh(end)
-    }, timeoutMs)
   }
 }

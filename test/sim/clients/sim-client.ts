@@ -45,6 +45,8 @@ export class SimClient {
   readonly topic: string
   /** '' until the first metadata came. */
   topicId = ''
+  /** Caps the timeout of each request, beyond the wait that it asks for. */
+  patienceMs = Infinity
   readonly #net: ClientNetwork
   readonly #lines = new Map<Server, Line>()
   /** Who leads each partition, as far as this client knows; undefined: it does not. */
@@ -67,6 +69,10 @@ export class SimClient {
 
   below (end: number): number {
     return Math.floor(this.random.next() * end)
+  }
+
+  pick<const T> (...items: readonly T[]): T {
+    return items[this.below(items.length)]!
   }
 
   later (delayMs: number, work: () => void): Planned {
@@ -101,7 +107,8 @@ export class SimClient {
   ): void {
     let line = this.#lines.get(server)
     if (line === undefined || line.over) this.#lines.set(server, line = new Line(this, this.#net, server))
-    line.call(api, version, request, done, timeoutMs)
+    const { maxWaitMs = 0 } = request as { readonly maxWaitMs?: number }
+    line.call(api, version, request, done, Math.min(timeoutMs, maxWaitMs + this.patienceMs))
   }
 
   /** Delays what is sent next over the present connection to a broker, if there is one. */

@@ -52,7 +52,7 @@ const deliveryMs = 10_000
 /** Of one partition: brokers know so many again. */
 const inFlightMax = 5
 const timeoutMs = 3000
-const transactional = 0x10
+export const transactional = 0x10
 
 type PartitionResponse = ResponseToRead<typeof produce>['topics'][number]['partitions'][number]
 

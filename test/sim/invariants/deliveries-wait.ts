@@ -1,8 +1,8 @@
 /** A leader whose disk has been far below the floor for some seconds delivers nothing, so that the rest stays free. */
 import { ControlType } from '../../../src/record/control-types.ts'
-import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
 import type { Entry, GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
+import { readEntries } from '../pending-view.ts'
 
 /** A broker may act on a measurement of its disk for two seconds. */
 const noticeMs = 2500
@@ -25,7 +25,7 @@ export class DeliveriesWait implements Invariant {
     this.#promises = promises
   }
 
-  appended (group: GroupView, { broker, role, term }: ReplicaView, { hidden, term: entryTerm }: Entry): void {
+  appended (group: GroupView, { broker, role, term }: ReplicaView, entry: Entry): void {
     if (!this.#promises.isBelowFloor(broker)) {
       this.#shortages.delete(broker)
       return
@@ -33,8 +33,9 @@ export class DeliveriesWait implements Invariant {
     const nowMs = this.#promises.nowMs()
     const shortage = this.#shortages.get(broker) ?? { sinceMs: nowMs, deliveries: new Map<GroupView, number>() }
     this.#shortages.set(broker, shortage)
-    const isDelivery = hidden !== undefined && hiddenTypeOf(hidden, 0) === ControlType.deliver
-    if (!isDelivery || role !== 'leader' || term !== entryTerm || nowMs < shortage.sinceMs + noticeMs) return
+    const isDelivery = entry.hidden !== undefined &&
+      readEntries(entry, 0).some(({ type }) => type === ControlType.deliver)
+    if (!isDelivery || role !== 'leader' || term !== entry.term || nowMs < shortage.sinceMs + noticeMs) return
     const count = (shortage.deliveries.get(group) ?? 0) + 1
     shortage.deliveries.set(group, count)
     if (count > openMax) this.#violate('DeliveriesWait', `${group.name}: broker ${broker} goes on filling its disk`)

@@ -30,7 +30,7 @@ export class OneEntryInFlight implements Invariant {
       if (type === ControlType.put || replica.role !== 'leader' || entry.term !== replica.term) continue
       const before = last.get(id)
       last.set(id, entry)
-      if (before?.term !== entry.term || replica.entryAt(before.base) !== before) continue
+      if (before === entry || before?.term !== entry.term || replica.entryAt(before.base) !== before) continue
       if (before.end <= replica.highWatermark) continue
       const places = `offsets ${before.base} and ${entry.base}`
       this.#violate('OneEntryInFlight', `${group.name}: message ${id} has two entries in flight, at ${places}`)

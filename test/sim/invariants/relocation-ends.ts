@@ -1,8 +1,15 @@
 /** Pending messages are written again only to give room back: no more bytes than others have appended. */
+import { RowState } from '../../../src/pending/rows.ts'
 import { ControlType } from '../../../src/record/control-types.ts'
 import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
-import type { GroupView } from '../group-view.ts'
+import type { Entry, GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
+import { entriesOf } from '../pending-view.ts'
+
+/** Schedules are set with entries of the same type. */
+const isRelocation = (entry: Entry): boolean =>
+  entry.hidden !== undefined && hiddenTypeOf(entry.hidden, 0) === ControlType.relocated &&
+  entriesOf(entry, entry.base).some(({ state }) => state !== RowState.schedule)
 
 interface Sums {
   /** Committed entries that were counted. */
@@ -23,9 +30,8 @@ export class RelocationEnds implements Invariant {
     let sums = this.#sums.get(group)
     if (sums === undefined) this.#sums.set(group, sums = { seen: 0, relocated: 0, others: 0 })
     for (; sums.seen < group.committed.length; sums.seen++) {
-      const { hidden, bytes } = group.committed[sums.seen]!
-      if (hidden === undefined || hiddenTypeOf(hidden, 0) !== ControlType.relocated) sums.others += bytes
-      else sums.relocated += bytes
+      const entry = group.committed[sums.seen]!
+      sums[isRelocation(entry) ? 'relocated' : 'others'] += entry.bytes
     }
     if (sums.relocated > sums.others) {
       this.#violate(

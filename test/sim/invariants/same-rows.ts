@@ -59,6 +59,8 @@ function wrongIn (store: PendingStore, id: number, right: PlainRow | undefined):
   const found = row === -1 ? undefined : plainRowOf(store, row)
   const wrong = difference(id, found, right)
   if (wrong !== undefined || found === undefined || found.ownId === '') return wrong
+  // A replacement owns its id only once it is resolved, and may be in an open transaction.
+  if (found.state === RowState.signal || found.state === RowState.open) return undefined
   const { jobs } = store.rows
   const isHalf = found.state === RowState.prepared || found.state === RowState.inDoubt
   const own = jobs === undefined

@@ -26,8 +26,11 @@ export class SameTransactions implements Invariant {
     const found = transactionsOf(snapshot)
     const right = transactionsIn(entries, found?.settledEnd ?? 0, found?.filedEnd ?? 0)
     if (found === undefined && right.open.size === 0 && right.numbers.size === 0) return
+    // Files with pending messages stay below the start of the log, where no reader needs aborted ranges.
+    const readable = (ranges: Iterable<string> = []): Set<string> =>
+      new Set([...ranges].filter(range => Number(range.split(' to ')[1]) >= group.start))
     const wrong = differenceOf('open', found?.open, right.open) ??
-      differenceOf('aborted', found?.aborted, right.aborted) ??
+      differenceOf('aborted', readable(found?.aborted), readable(right.aborted)) ??
       (this.#promises.hasAged() ? undefined : wrongNumber(found?.numbers, right.numbers))
     if (wrong !== undefined) this.#violate('SameTransactions', `${group.name}: by its log, ${wrong} broker ${broker}`)
   }

@@ -2,11 +2,15 @@
  * A batch that is sent again is stored once: it gets the offsets that it got before. And no two pending messages have
  * the same own id.
  */
-import { ControlType } from '../../../src/record/control-types.ts'
+import { RowState } from '../../../src/pending/rows.ts'
 import type { PutResponse } from '../delayed-observations.ts'
 import type { GroupView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
-import { PlainRows } from '../pending-view.ts'
+import { type PlainRow, PlainRows } from '../pending-view.ts'
+
+/** A replacement takes its id only when it is resolved. */
+const ownsId = (row: PlainRow | undefined): boolean =>
+  row !== undefined && row.ownId !== '' && row.state !== RowState.signal && row.state !== RowState.open
 
 export class StoredOnce implements Invariant {
   readonly #violate: Violate
@@ -33,10 +37,11 @@ export class StoredOnce implements Invariant {
   moved (group: GroupView): void {
     let rows = this.#rows.get(group)
     if (rows === undefined) {
-      const known = rows = new PlainRows(({ type, id, ownId, tube }) => {
-        if (type !== ControlType.put || ownId === '') return
+      const known = rows = new PlainRows(({ id, row: before, after }) => {
+        if (!ownsId(after) || ownsId(before)) return
+        const { ownId, tube } = after!
         for (const [other, row] of known.rows) {
-          if (row.ownId === ownId && row.tube === tube) {
+          if (ownsId(row) && row.ownId === ownId && row.tube === tube) {
             this.#violate(
               'StoredOnce',
               `${group.name}: messages ${other} and ${id} are pending, and have the same own id ${ownId}`

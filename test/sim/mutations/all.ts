@@ -43,6 +43,7 @@ import {
 } from './transactions.ts'
 import { trustOldMetadata } from './trust-old-metadata.ts'
 import { voteWithoutPersisting } from './vote-without-persisting.ts'
+import { workflows } from './workflows.ts'
 
 export const mutations: readonly Mutation[] = [
   commitOlderTerm,
@@ -103,7 +104,8 @@ export const mutations: readonly Mutation[] = [
   forgetMessages,
   ...normalOperation,
   ...compaction,
-  ...journal
+  ...journal,
+  ...workflows
 ]
 
 /** @throws Error  there is none of that name */

@@ -6,6 +6,8 @@ export type Mutation = {
   readonly name: string
   /** In words, what is wrong then. */
   readonly bug: string
+  /** A seed that found the bug when it was planted. Tests try it first, and others if the product has changed since. */
+  readonly seed?: number
   /** @returns how to take it out again */
   inject(): () => void
 } & Finder

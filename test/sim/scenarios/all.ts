@@ -4,18 +4,21 @@ import { drills } from './drills.ts'
 import { normalOperation } from './normal-operation.ts'
 import { regressions } from './regressions.ts'
 import type { Scenario } from './scenario.ts'
+import { workflows } from './workflows.ts'
 
 export type ScenarioName =
   keyof typeof compaction |
   keyof typeof drills |
   keyof typeof normalOperation |
-  keyof typeof regressions
+  keyof typeof regressions |
+  keyof typeof workflows
 
 export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...regressions,
   ...normalOperation,
   ...drills,
-  ...compaction
+  ...compaction,
+  ...workflows
 }
 
 /** @throws Error  there is none of that name */

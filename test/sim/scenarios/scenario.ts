@@ -13,6 +13,7 @@ export type Subject =
   'delays' |
   'transfers' |
   'compacted' |
+  'conditions' |
   'groups' |
   'jobs' |
   'transactions'

@@ -1,0 +1,55 @@
+/** Follows the committed entries of all partitions once, for the invariants that judge whole steps. */
+import type { Entry, GroupView } from './group-view.ts'
+import { PlainRows, type Step } from './pending-view.ts'
+
+/** Times are of the world. */
+export interface TimedStep extends Step {
+  readonly appendedMs: number
+  /** When its leader appended the first batch of its term. */
+  readonly electedMs: number
+}
+
+interface Followed {
+  readonly rows: PlainRows
+  /** By term, and then by offset. */
+  readonly terms: Map<number, { readonly electedMs: number, readonly appendedMs: Map<number, number> }>
+}
+
+export class CommittedSteps {
+  readonly #nowMs: () => number
+  readonly #stepped: (group: GroupView, step: TimedStep) => void
+  readonly #groups = new Map<GroupView, Followed>()
+
+  constructor (nowMs: () => number, stepped: (group: GroupView, step: TimedStep) => void) {
+    this.#nowMs = nowMs
+    this.#stepped = stepped
+  }
+
+  /** Call it for each batch that any replica appends. The leader is the first to do so. */
+  appended (group: GroupView, { term, base }: Entry): void {
+    const { terms } = this.#of(group)
+    const nowMs = this.#nowMs()
+    if (!terms.has(term)) terms.set(term, { electedMs: nowMs, appendedMs: new Map() })
+    const { appendedMs } = terms.get(term)!
+    if (!appendedMs.has(base)) appendedMs.set(base, nowMs)
+  }
+
+  /** Reports the steps that were committed since the last call, and returns the rows after them. */
+  follow (group: GroupView): Step['rows'] {
+    const { rows } = this.#of(group)
+    rows.follow(group)
+    return rows.rows
+  }
+
+  #of (group: GroupView): Followed {
+    const known = this.#groups.get(group)
+    if (known !== undefined) return known
+    const followed: Followed = { rows: new PlainRows(), terms: new Map() }
+    followed.rows.onStep = ({ entry, data, entries, rows }) => {
+      const { electedMs, appendedMs } = followed.terms.get(entry.term)!
+      this.#stepped(group, { entry, data, entries, rows, appendedMs: appendedMs.get(entry.base)!, electedMs })
+    }
+    this.#groups.set(group, followed)
+    return followed
+  }
+}

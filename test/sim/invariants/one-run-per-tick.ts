@@ -1,0 +1,211 @@
+/**
+ * Each tick of a schedule runs once, in the step that moves the schedule past it, or is dropped by a policy and
+ * counted. Setting a schedule again moves it only if its ticks change. A schedule goes back only if a wrong clock has
+ * put it hours ahead.
+ *
+ * The ticks are computed here by arithmetic, because the clients' cron expressions only step through seconds.
+ */
+import { type Timing, timingOfRule } from '../../../src/base/timing/timing.ts'
+import { RowState } from '../../../src/pending/rows.ts'
+import { ControlType } from '../../../src/record/control-types.ts'
+import type { TimedStep } from '../committed-steps.ts'
+import type { GroupView } from '../group-view.ts'
+import type { Invariant, Promises, Violate } from '../invariant.ts'
+import { messagesOf } from '../message-view.ts'
+import { type Counted, dateOf, type PlainRow } from '../pending-view.ts'
+import type { ScheduleSet } from '../workflow-observations.ts'
+
+const aheadMsMax = 3 * 3_600_000
+const countedTicksMax = 1000
+/** Without faults, a leader appends a step within this time of deciding on it. */
+const slackMs = 1500
+
+interface Run {
+  readonly name: string
+  readonly tickMs: number
+  /** The id of its job, or -1 for a message. */
+  readonly job: number
+}
+
+interface History {
+  /** The ticks that have run, and whether the schedule has been deleted or put back since. */
+  readonly ran: Map<number, { mayRepeat: boolean }>
+  /** Its timings, each with the world's time at which it was replaced. */
+  readonly timings: Array<{ readonly timing: Timing, untilMs: number }>
+  lastJob?: LastJob | undefined
+}
+
+interface LastJob {
+  isActive: boolean
+  /** When it last stopped being ready, delayed or reserved. */
+  inactiveMs: number
+}
+
+/** One schedule in one step. */
+interface Move {
+  readonly row: PlainRow
+  readonly after: PlainRow
+  readonly runs: readonly Run[]
+  readonly step: TimedStep
+  /** The latest date that the leader may have decided by. */
+  readonly dateMs: number
+}
+
+export class OneRunPerTick implements Invariant {
+  readonly #violate: Violate
+  readonly #promises: Promises
+  /** By name, which is unique in a run. */
+  readonly #histories = new Map<string, History>()
+  readonly #jobs = new Map<number, LastJob>()
+
+  constructor (violate: Violate, promises: Promises) {
+    this.#violate = violate
+    this.#promises = promises
+  }
+
+  scheduleSet ({ name, timing, sentMs }: ScheduleSet): void {
+    const isSame = (other: Timing): boolean =>
+      Object.entries(timing).every(([key, value]) => other[key as 'cron'] === value)
+    if (this.#historyOf(name).timings.some(one => one.untilMs >= sentMs && isSame(one.timing))) return
+    this.#violate('OneRunPerTick', `a timing of schedule ${name} is acknowledged and not committed`)
+  }
+
+  stepped (group: GroupView, step: TimedStep): void {
+    let runs = runsOf(step)
+    for (const one of step.entries) {
+      if (one.row?.tube !== '') this.#followJob(one)
+      if ((one.row ?? one.after)?.state !== RowState.schedule) continue
+      const name = (one.row ?? one.after)!.optional.name!
+      const own = runs.filter(run => run.name === name)
+      runs = runs.filter(run => run.name !== name)
+      const dateMs = Math.max(dateOf(step.entry), this.#promises.putBackFromMs(group.leaders.get(step.entry.term)!))
+      const problem = this.#problemOf(this.#historyOf(name), one, { runs: own, step, dateMs })
+      if (problem !== undefined) this.#fail(group, step, `schedule ${name} ${problem}`)
+    }
+    for (const { name, tickMs } of runs) this.#fail(group, step, `schedule ${name} runs ${tickMs} without moving on`)
+  }
+
+  #fail (group: GroupView, { entry }: TimedStep, what: string): void {
+    this.#violate('OneRunPerTick', `${group.name}: at offset ${entry.base}, ${what}`)
+  }
+
+  #historyOf (name: string): History {
+    if (!this.#histories.has(name)) this.#histories.set(name, { ran: new Map(), timings: [] })
+    return this.#histories.get(name)!
+  }
+
+  #followJob ({ id, after }: Counted): void {
+    const job = this.#jobs.get(id)
+    if (job === undefined) return
+    const isActive = after?.state === RowState.job || after?.state === RowState.reserved
+    if (job.isActive && !isActive) job.inactiveMs = this.#promises.nowMs()
+    job.isActive = isActive
+  }
+
+  #problemOf (history: History, { type, row, after }: Counted, rest: Omit<Move, 'row' | 'after'>): string | undefined {
+    if (row?.optional.rule !== after?.optional.rule) {
+      if (row !== undefined) history.timings.at(-1)!.untilMs = this.#promises.nowMs()
+      if (after !== undefined) history.timings.push({ timing: timingOf(after), untilMs: Infinity })
+    }
+    if (after === undefined) {
+      history.lastJob = undefined
+      return allowRepeats(history)
+    }
+    if (type !== ControlType.change) return problemOfSetting(row, after, rest.dateMs)
+    const move = { ...rest, row: row!, after }
+    if (after.due > row!.due) return this.#problemOfTicks(history, move)
+    const isAhead = row!.optional.sinceMs! > after.due - periodOf(timingOf(after)) + aheadMsMax
+    return isAhead && move.runs.length === 0 ? allowRepeats(history) : `goes from ${row!.due} to ${after.due}`
+  }
+
+  #problemOfTicks (history: History, move: Move): string | undefined {
+    const { row, after, runs, dateMs } = move
+    const timing = timingOf(row)
+    const ticks = ticksBetween(row, after)
+    if (ticks === undefined) return `goes from ${localOf(row)} to ${localOf(after)}, which is no later tick`
+    if (ticks.at(-1)! > dateMs) return `passes ${ticks.at(-1)} at ${dateMs} already`
+    const dropped = (after.optional.droppedTicks ?? 0) - (row.optional.droppedTicks ?? 0)
+    if (ticks.length < countedTicksMax && dropped !== ticks.length - runs.length) {
+      return `passes ${ticks.length} ticks, runs ${runs.length} and counts ${dropped} as dropped`
+    }
+    const isOwed = (tickMs: number): boolean =>
+      dateMs - tickMs < timing.windowMs || (timing.missed === 'once' && runs.length === 0 && tickMs === ticks.at(-1))
+    const lost = ticks.find(tickMs => isOwed(tickMs) && !runs.some(run => run.tickMs === tickMs))
+    if (lost !== undefined && !history.ran.has(lost) && !this.#mayOverlap(history, move)) return `drops ${lost}`
+    for (const run of runs) {
+      const problem = ticks.includes(run.tickMs) ? this.#run(history, run, move) : 'which it does not pass'
+      if (problem !== undefined) return `runs ${run.tickMs}, ${problem}`
+    }
+    return undefined
+  }
+
+  /** Whether the leader may have found the last run unfinished. */
+  #mayOverlap ({ lastJob }: History, { row, step }: Move): boolean {
+    if (timingOf(row).overlap !== 'skip' || lastJob === undefined) return false
+    return lastJob.isActive || step.appendedMs < Math.max(lastJob.inactiveMs, this.#promises.soundFromMs()) + slackMs
+  }
+
+  #run (history: History, { tickMs, job }: Run, { row, after, step }: Move): string | undefined {
+    const { windowMs, missed, overlap } = timingOf(row)
+    if (history.ran.get(tickMs)?.mayRepeat === false) return 'which has run before'
+    history.ran.set(tickMs, { mayRepeat: false })
+    const isLongMissed = dateOf(step.entry) - (missed === 'skip' ? tickMs : after.due) > windowMs + slackMs
+    if (isLongMissed && this.#promises.soundFromMs() < step.appendedMs) return `against the policy ${missed}`
+    if (job === -1) return undefined
+    const overlaps = overlap === 'skip' && history.lastJob?.inactiveMs === Infinity
+    this.#jobs.set(job, history.lastJob = { isActive: true, inactiveMs: Infinity })
+    return overlaps ? 'while its last run is unfinished' : undefined
+  }
+}
+
+function allowRepeats ({ ran }: History): undefined {
+  for (const run of ran.values()) run.mayRepeat = true
+  return undefined
+}
+
+function runsOf ({ data, entries }: TimedStep): Run[] {
+  const messages = (data === undefined || data.producerId >= 0 ? [] : messagesOf(data))
+    .filter(({ headers }) => headers.has('ringmq-schedule'))
+    .map(({ headers }) => ({
+      name: headers.get('ringmq-schedule')!,
+      tickMs: Number(headers.get('ringmq-tick')),
+      job: -1
+    }))
+  const jobs = entries
+    .filter(({ type, row, ownId }) => type === ControlType.put && row === undefined && ownId.includes('@'))
+    .map(({ id, ownId }) => ({ name: ownId.split('@')[0]!, tickMs: Number(ownId.split('@')[1]), job: id }))
+  return [...messages, ...jobs]
+}
+
+function problemOfSetting (row: PlainRow | undefined, after: PlainRow, dateMs: number): string | undefined {
+  const timing = timingOf(after)
+  const ticksOf = ({ cron, timeZone, everyMs, offsetMs }: Timing): string => [cron, timeZone, everyMs, offsetMs].join()
+  if (row !== undefined && ticksOf(timingOf(row)) === ticksOf(timing)) {
+    return localOf(row) === localOf(after)
+      ? undefined
+      : `is set again, and moves from ${localOf(row)} to ${localOf(after)}`
+  }
+  const sinceMs = row?.optional.sinceMs ?? 0
+  const isRight = isTick(timing, after.due) && after.due > sinceMs &&
+    after.due <= tickAfter(timing, Math.max(dateMs, sinceMs))
+  return isRight ? undefined : `is set at ${dateMs}, after ${sinceMs}, and starts with ${after.due}`
+}
+
+/** Returns the ticks that a schedule passes, or undefined if it does not arrive at a later one. */
+function ticksBetween (row: PlainRow, after: PlainRow): number[] | undefined {
+  const timing = timingOf(row)
+  // A leader whose zone is behind the stored one has the same local time later.
+  const isLocal = timing.cron !== '' && timing.cron.split(' ')[2] !== '*'
+  const lagMs = isLocal ? Math.max(0, (row.optional.utcOffsetMs ?? 0) - (after.optional.utcOffsetMs ?? 0)) : 0
+  const ticks = [row.due]
+  let tickMs = tickAfter(timing, row.due + lagMs)
+  for (; tickMs < after.due; tickMs += periodOf(timing)) ticks.push(tickMs)
+  return tickMs === after.due ? ticks : undefined
+}
+
+const timingOf = ({ optional }: PlainRow): Timing => timingOfRule(optional.rule!)
+const localOf = ({ due, optional }: PlainRow): string => `${due} at UTC offset ${optional.utcOffsetMs ?? 0}`
+const periodOf = ({ cron, everyMs }: Timing): number => cron === '' ? everyMs : 1000 * Number(/\d+/.exec(cron)![0])
+const isTick = (timing: Timing, ms: number): boolean => (ms - timing.offsetMs) % periodOf(timing) === 0
+const tickAfter = (timing: Timing, ms: number): number =>
+  ms + periodOf(timing) - (ms - timing.offsetMs) % periodOf(timing)

@@ -1,0 +1,82 @@
+/**
+ * A tube whose limits precede its jobs and never change has at most `concurrency` reserved jobs, and
+ * `keyConcurrency` of one key. In any interval it hands out at most its burst plus what its rate allows, and a new
+ * leader begins without the burst.
+ *
+ * The moment of a pick is not in the log. It lies between the claim, or the election, and the append.
+ */
+import type { OptionalColumns } from '../../../src/pending/optional-columns.ts'
+import { RowState } from '../../../src/pending/rows.ts'
+import type { TimedStep } from '../committed-steps.ts'
+import type { GroupView } from '../group-view.ts'
+import type { Invariant, Violate } from '../invariant.ts'
+import { difference, type PlainRow } from '../pending-view.ts'
+
+/** Clocks may be a tenth too fast. */
+const clockRateMax = 1.101
+
+interface Limited {
+  readonly row: PlainRow
+  readonly term: number
+  isChanged: boolean
+  /** The key of each reserved job. */
+  readonly reserved: Map<number, string | undefined>
+  readonly picks: Array<{ readonly earliestMs: number, readonly term: number }>
+}
+
+export class WithinLimits implements Invariant {
+  readonly #violate: Violate
+  readonly #tubes = new Map<string, Limited>()
+  /** By token, when it was first sent. */
+  readonly #claimedMs = new Map<number, number>()
+
+  constructor (violate: Violate) {
+    this.#violate = violate
+  }
+
+  claimSent (token: number, nowMs: number): void {
+    if (!this.#claimedMs.has(token)) this.#claimedMs.set(token, nowMs)
+  }
+
+  stepped (_group: GroupView, step: TimedStep): void {
+    for (const { id, row, after } of step.entries) {
+      const { tube: name, state } = after ?? row ?? { tube: '' }
+      const tube = this.#tubes.get(name)
+      if (state === RowState.limits && tube === undefined) {
+        const isChanged = step.rows.values().some(other => other.tube === name && other !== after)
+        this.#tubes.set(name, { row: after!, term: step.entry.term, isChanged, reserved: new Map(), picks: [] })
+      } else if (state === RowState.limits) tube!.isChanged ||= difference(id, after, tube!.row) !== undefined
+      else if (after?.state !== RowState.reserved) tube?.reserved.delete(id)
+      else if (tube?.isChanged === false && !tube.reserved.has(id)) {
+        const problem = problemOfSlots(tube, id, after.optional) ?? this.#problemOfRate(tube, after.token, step)
+        if (problem !== undefined) this.#violate('WithinLimits', `with job ${id}, tube ${name} ${problem}`)
+      }
+    }
+  }
+
+  #problemOfRate (
+    tube: Limited,
+    token: number,
+    { entry: { term }, electedMs, appendedMs }: TimedStep
+  ): string | undefined {
+    const { rate = 0, perMs = 1, burst = rate } = tube.row.optional
+    if (rate === 0) return undefined
+    const allowedSince = (sinceMs: number): number => rate * (appendedMs - sinceMs) * clockRateMax / perMs
+    tube.picks.push({ earliestMs: Math.max(this.#claimedMs.get(token) ?? 0, electedMs), term })
+    const inTerm = tube.picks.filter(pick => pick.term === term).length
+    if (term !== tube.term && inTerm > allowedSince(electedMs)) {
+      return `hands out ${inTerm} jobs within ${Math.round(appendedMs - electedMs)} ms of an election`
+    }
+    const times = tube.picks.map(({ earliestMs }) => earliestMs).sort((a, b) => b - a)
+    const index = times.findIndex((sinceMs, index) => index + 1 > burst + allowedSince(sinceMs))
+    return index === -1 ? undefined : `hands out ${index + 1} jobs within ${Math.round(appendedMs - times[index]!)} ms`
+  }
+}
+
+function problemOfSlots ({ row, reserved }: Limited, id: number, { key }: OptionalColumns): string | undefined {
+  const { concurrency = Infinity, keyConcurrency = Infinity } = row.optional
+  reserved.set(id, key)
+  if (reserved.size > concurrency) return `has ${reserved.size} reserved jobs`
+  const ofKey = [...reserved.values()].filter(other => other === key).length
+  return ofKey > keyConcurrency ? `has ${ofKey} reserved jobs of key ${key}` : undefined
+}

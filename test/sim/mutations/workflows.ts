@@ -1,0 +1,204 @@
+/** Bugs in signals, schedules, flows, results and limits. */
+import { Cancellations } from '../../../src/actors/jobs/cancellations.ts'
+import { Claims } from '../../../src/actors/jobs/claims.ts'
+import { Flows } from '../../../src/actors/jobs/flows.ts'
+import { JobChanges } from '../../../src/actors/jobs/job-changes.ts'
+import { JobEntries } from '../../../src/actors/jobs/job-entries.ts'
+import { JobResponses } from '../../../src/actors/jobs/job-responses.ts'
+import { Limiter } from '../../../src/actors/jobs/limiter.ts'
+import type { FinishJob } from '../../../src/actors/jobs/messages.ts'
+import { Placement } from '../../../src/actors/jobs/placement.ts'
+import { Results } from '../../../src/actors/jobs/results.ts'
+import { Tubes } from '../../../src/actors/jobs/tubes.ts'
+import { SignalQueues } from '../../../src/actors/pending/signal-queues.ts'
+import { Signals } from '../../../src/actors/pending/signals.ts'
+import { Timetable } from '../../../src/base/timing/timetable.ts'
+import { EntryCursor, EntryWriter } from '../../../src/pending/entries.ts'
+import { ControlType } from '../../../src/record/control-types.ts'
+import { hiddenValueAt } from '../../../src/record/hidden-batch.ts'
+import { undoAll } from '../undo.ts'
+import { type Mutation, override, overrideWithin } from './mutation.ts'
+
+const nothing = (): void => {}
+
+function ignoreOpenSignals (): () => void {
+  let lastKey = ''
+  return undoAll(
+    override(SignalQueues.prototype, 'of', truth =>
+      function (this: SignalQueues, key) {
+        lastKey = key
+        return truth.call(this, key)
+      }),
+    override(Signals.prototype, 'blocks', truth =>
+      function (this: Signals, row) {
+        return truth.call(this, row) && !this.awaitsTransaction(lastKey)
+      })
+  )
+}
+
+/** The signals end in one batch, and their targets change in the next. */
+function splitSteps (): () => void {
+  return override(Signals.prototype, 'appendStep', truth =>
+    function (this: Signals, entries, timestampMs, out) {
+      const { type } = entries
+      const batch = entries.frame(0, { type, offsets: 1, timestampMs })
+      const [signals, targets, cursor] = [new EntryWriter(), new EntryWriter(), new EntryCursor()]
+      cursor.open(type, batch, hiddenValueAt(batch, 0), 0)
+      while (cursor.next()) {
+        if (cursor.type === ControlType.change) targets.change(cursor.id, cursor.which, cursor)
+        else (cursor.outcome === 0 ? signals : targets).finish(cursor.id, cursor.outcome, cursor.token)
+      }
+      for (const part of [signals, targets]) if (part.count > 0) truth.call(this, part, timestampMs, out)
+    })
+}
+
+function refundTwice (): () => void {
+  const refunds = new Map<string, () => void>()
+  let moving = ''
+  return undoAll(
+    override(JobChanges.prototype, 'move', truth =>
+      function (this: JobChanges, row, request, committed) {
+        moving = request.postpone === true ? `${request.id}/${request.token}` : ''
+        truth.call(this, row, request, committed)
+        moving = ''
+      }),
+    override(JobEntries.prototype, 'change', truth =>
+      function (this: JobEntries, row, columns, taken) {
+        refunds.set(moving, () => truth.call(this, row, { attempts: columns.attempts! - 1 }, nothing))
+        truth.call(this, row, columns, taken)
+      }),
+    override(JobResponses.prototype, 'done', truth =>
+      function (this: JobResponses, request, isDone, out, isRepeated) {
+        if (isRepeated === true) refunds.get(`${(request as FinishJob).id}/${(request as FinishJob).token}`)?.()
+        truth.call(this, request, isDone, out, isRepeated)
+      })
+  )
+}
+
+export const workflows: readonly Mutation[] = [
+  {
+    name: 'deliver-without-recheck',
+    bug: 'a message is delivered although a cancel was appended while its body was read',
+    scenario: 'signal-races',
+    seed: 1,
+    inject: () => override(Signals.prototype, 'blocksAppend', () => () => false)
+  },
+  {
+    name: 'ignore-open-signals',
+    bug: 'a signal holds its target back only once its transaction has committed',
+    scenario: 'signal-races',
+    seed: 1,
+    inject: ignoreOpenSignals
+  },
+  {
+    name: 'overtake-open-rows',
+    bug: 'signals are resolved without waiting for an open transaction before them',
+    scenario: 'signal-races',
+    seed: 1,
+    inject: () => override(Signals.prototype, 'isOpen', () => () => false)
+  },
+  {
+    name: 'split-step',
+    bug: 'a signal ends in another batch than the one that changes its target',
+    scenario: 'signal-races',
+    seed: 1,
+    inject: splitSteps
+  },
+  {
+    name: 'recompute-due',
+    bug: 'setting an unchanged schedule computes its next tick anew',
+    scenario: 'disputed-zone',
+    seed: 1,
+    inject: () => override(Timetable.prototype, 'start', truth =>
+      function (this: Timetable, nowMs) {
+        return truth.call(this, nowMs)
+      })
+  },
+  {
+    name: 'ignore-stored-offset',
+    bug: 'a leader with another zone table repeats the local times that have run',
+    scenario: 'disputed-zone',
+    seed: 1,
+    inject: () => override(Timetable.prototype, 'zoneLagMs', () => () => 0)
+  },
+  {
+    name: 'serve-before-counting',
+    bug: 'a new leader offers parents to workers before it has counted their children',
+    scenario: 'flow-failovers',
+    seed: 1,
+    inject: () =>
+      overrideWithin(Placement.prototype, 'step', () => override(Flows.prototype, 'heldAs', () => () => undefined))
+  },
+  {
+    name: 'evict-child-results',
+    bug: 'the result of a child expires while its parent is unfinished',
+    scenario: 'flow-failovers',
+    seed: 1,
+    inject: () =>
+      overrideWithin(Results.prototype, 'place', () => override(Flows.prototype, 'isNeeded', () => () => false))
+  },
+  {
+    name: 'kick-under-run',
+    bug: 'under the policy `run`, a failed child stays buried, where a kick revives it',
+    scenario: 'flow-failovers',
+    seed: 1,
+    inject: () => override(Flows.prototype, 'failsForGood', () => () => false)
+  },
+  {
+    name: 'relocate-without-outcome',
+    bug: 'relocation drops the column that says how a job has ended',
+    scenario: 'flow-failovers',
+    seed: 1,
+    inject: () =>
+      override(EntryWriter.prototype, 'relocated', truth =>
+        function (this: EntryWriter, id, columns, bodyBytes) {
+          truth.call(this, id, { ...columns, optional: { ...columns.optional, outcome: 0 } }, bodyBytes)
+        })
+  },
+  {
+    name: 'leave-picks-uncounted',
+    bug: 'a job takes a slot of its tube only when its reservation is committed',
+    scenario: 'flow-failovers',
+    seed: 1,
+    inject: () => override(Tubes.prototype, 'take', () =>
+      function (this: Tubes<unknown>, row) {
+        this.pick(row)
+      })
+  },
+  {
+    name: 'refill-after-failover',
+    bug: 'a new leader begins with a full token bucket',
+    scenario: 'flow-failovers',
+    seed: 1,
+    inject: () => override(Limiter.prototype, 'drain', () => nothing)
+  },
+  {
+    name: 'forgive-lost-workers',
+    bug: 'a job whose worker falls silent returns however many attempts it has had',
+    scenario: 'flow-failovers',
+    seed: 1,
+    inject: () => override(Tubes.prototype, 'isExhausted', () => () => false)
+  },
+  {
+    name: 'refund-twice',
+    bug: 'a repeated postponement refunds another attempt',
+    scenario: 'flow-failovers',
+    seed: 1,
+    inject: refundTwice
+  },
+  {
+    name: 'free-slots-silently',
+    bug: 'the end of a reservation does not wake the claims that wait for its slot',
+    scenario: 'flow-failovers',
+    seed: 1,
+    inject: () => override(Claims.prototype, 'slotFreed', () => nothing)
+  },
+  {
+    name: 'forget-cancellations',
+    bug: 'a new leader does not continue the cancellation of a flow',
+    scenario: 'flow-failovers',
+    seed: 1,
+    inject: () =>
+      overrideWithin(Placement.prototype, 'step', () => override(Cancellations.prototype, 'placed', () => nothing))
+  }
+]

@@ -1,0 +1,60 @@
+/** What the clients of schedules, conditions and flows send and are told, as the invariants hear of it. */
+import type { Timing } from '../../src/base/timing/timing.ts'
+import type { GroupView } from './group-view.ts'
+
+/** A message as its producer means it. Absent fields are headers that it lacks. */
+export interface Conditional {
+  /** Null for a record that is only a signal. */
+  readonly value: string | null
+  readonly delayMs?: number
+  readonly holdMs?: number
+  readonly priority?: number
+  readonly ownId?: string
+  /** Whether it takes `ownId` from the message that has it. */
+  readonly replaces?: boolean
+  readonly signal?: { readonly action: 'cancel' | 'release', readonly target: string }
+}
+
+export interface ConditionalBatch {
+  readonly producerId: number
+  readonly producerEpoch: number
+  readonly baseSequence: number
+  readonly messages: readonly Conditional[]
+  /** Set when it is acknowledged. */
+  baseOffset?: number
+}
+
+export interface ScheduleSet {
+  readonly name: string
+  readonly timing: Timing
+  readonly sentMs: number
+}
+
+export type Verdict = 'complete' | 'release' | 'postpone' | 'bury'
+
+/** A worker is about to say how its attempt has ended. */
+export interface AttemptEnded {
+  readonly id: number
+  readonly token: number
+  readonly verdict: Verdict
+}
+
+/** What a waiter was told of a job that is known to have been stored. */
+export interface JobStatusSeen {
+  readonly id: number
+  readonly state: 'unknown' | 'unfinished' | 'completed' | 'failed' | 'cancelled'
+  /** Undefined if the result was dropped. */
+  readonly result: string | undefined
+  readonly sentMs: number
+}
+
+/** All clients have stopped, and the brokers have had time for what was left. */
+export interface WorkflowsEnded {
+  /** The partition with the conditional messages. */
+  readonly messages: GroupView
+  /** Work that is still undone, in words. */
+  readonly undone: string | undefined
+}
+
+/** The result that a worker gives a job. */
+export const resultOf = (id: number, token: number): string => `result of ${id} with token ${token}`

@@ -1,0 +1,46 @@
+/**
+ * *Workflows* are the features of level 13: schedules, conditional messages, results, flows, keys and limits. This file
+ * draws their clients for any seed, and has a short, dense shape in which every seed uses all of them.
+ */
+import type { RandomSource } from '../../src/base/prng.ts'
+import { compactedTimeoutMs } from './clients/compacted.ts'
+import type { Shape } from './swarm.ts'
+
+export interface WorkflowsShape {
+  /** Between two requests of a client, about. */
+  readonly pauseMs: number
+  /** What it takes to read the bodies of messages and jobs, about. */
+  readonly bodiesMs: number
+  readonly workers: number
+  /** The limits of the tubes. The rate is per second. */
+  readonly concurrency: number
+  readonly keyConcurrency: number
+  readonly rate: number
+  readonly burst: number
+  readonly attemptsMax: number
+  /** The settings of the topic with the conditional messages. */
+  readonly compression: string
+  readonly retentionBytes: number
+  /** For each broker, the UTC offset in hours that its table gives the schedules' zone. Undefined if it lacks it. */
+  readonly zoneHours: ReadonlyArray<number | undefined>
+}
+
+export function drawWorkflows (random: RandomSource, pauseMs: number): WorkflowsShape {
+  const pick = <T>(...items: readonly T[]): T => items[Math.floor(random.next() * items.length)]!
+  return {
+    pauseMs,
+    bodiesMs: pick(0, 30, 100),
+    workers: pick(2, 3),
+    concurrency: pick(2, 3, 4),
+    keyConcurrency: pick(0, 1, 2),
+    rate: pick(4, 10),
+    burst: pick(0, 2, 5),
+    attemptsMax: pick(1, 1, 2),
+    compression: pick('producer', 'producer', 'lz4', 'zstd'),
+    retentionBytes: pick(1024, 1024, 1024, -1),
+    zoneHours: Array.from({ length: 5 }, () => pick(-7, -7, -8, -8, undefined))
+  }
+}
+
+/** All transactional producers of a run ask for the same timeout. */
+export const transactionTimeoutMsOf = ({ transactions }: Shape): number => transactions?.timeoutMs ?? compactedTimeoutMs
