@@ -164,7 +164,7 @@ export class JobQueue {
       limits,
       results,
       respond: (put, out) => this.#respondToPut(put, out),
-      reject: (request, errorCode, out) => responses.reject(request, errorCode, out)
+      reject: responses.reject.bind(responses)
     })
     this.runs = new JobRuns({ ...parts, state, newJobs: this.#newJobs })
     const pauses = this.#pauses = new Pauses({

@@ -3,6 +3,7 @@
  * replicated like a job, and the tube exists as long as that row does. Limits apply from their commit on.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
+import { jobBounds } from '../../base/domain/job-bounds.ts'
 import { schedulesLevel } from '../../base/versions.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -17,8 +18,6 @@ import type { Tube, Tubes } from './tubes.ts'
 const firstId = 2 ** 52 + 2 ** 50
 const names = ['concurrency', 'keyConcurrency', 'rate', 'perMs', 'burst', 'attemptsMax'] as const
 const noLimits: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
-const countMax = 2 ** 31 - 1
-const perMsMax = 60_000
 /** A row counts attempts in 16 bits, so a higher limit would never be reached. */
 const attemptsMax = 0xffff
 
@@ -132,7 +131,7 @@ function limitsOf (valueOf: (name: keyof TubeLimits) => number): TubeLimits {
 function limitsProblem (limits: TubeLimits): string | undefined {
   for (const name of names) {
     const value = limits[name]
-    const max = name === 'perMs' ? perMsMax : name === 'attemptsMax' ? attemptsMax : countMax
+    const max = name === 'perMs' ? jobBounds.ratePeriodMsMax : name === 'attemptsMax' ? attemptsMax : jobBounds.limitMax
     if (!Number.isInteger(value) || value < 0 || value > max) {
       return `${name} must be a whole number up to ${max}, not ${value}`
     }

@@ -10,12 +10,14 @@ import type { Offset } from '../../base/domain/ids.ts'
 import type { Columns } from '../../pending/entries.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
+import type { Claim } from './claims.ts'
 import { putBytesMax } from './job-entries.ts'
 import { type JobNumbers, numberJobs, scopedKey } from './job-numbers.ts'
 import type { JobParts } from './job-parts.ts'
 import { optionalColumnsOf } from './job-rows.ts'
 import type { NewJob, PauseTube, PutJobs, SetLimits } from './messages.ts'
 import type { Results } from './results.ts'
+import type { Tubes } from './tubes.ts'
 
 /** The due time that is stored for a job without a delay. It is 0, so that setting the clock back cannot delay it. */
 export const atOnce = 0
@@ -37,6 +39,7 @@ export interface Put {
 interface PutInFlight extends Put {
   readonly newJobs: number
   readonly newTubes: number
+  readonly newKeys: number
   readonly bytes: number
   /** The end offset of the put's batch. The put is committed once the store reaches it. */
   end: number
@@ -48,9 +51,10 @@ export interface NewJobsOptions extends JobParts {
   /** The partition's state on every replica. `highestJob` is the highest job id ever assigned. */
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
   readonly limits: () => { readonly pendingRowsMax: number }
+  readonly tubes: () => Tubes<Claim>
   readonly results: Results
   readonly respond: (put: Put, out: Outbox) => void
-  readonly reject: (request: PutJobs, errorCode: number, out: Outbox) => void
+  readonly reject: (request: PutJobs, errorCode: number, out: Outbox, errorMessage?: string) => void
 }
 
 export class NewJobs {
@@ -61,6 +65,8 @@ export class NewJobs {
   #count = 0
   /** An upper bound on the number of tubes that the new jobs create which the store has not applied yet. */
   #tubes = 0
+  /** Likewise for the keys by which tubes share their workers. */
+  #keys = 0
   /** The size of all puts that are not committed, including those that wait for another one. */
   #bytes = 0
   /** For each idempotency key of a new job in flight, the waiting requests that put the same key. */
@@ -95,6 +101,12 @@ export class NewJobs {
       problem !== ErrorCode.NONE &&
       !jobs.every(job => job.parent !== undefined || this.#exists(job))
     ) return reject(request, problem, out)
+    const newKeys = this.#newKeysOf(jobs)
+    const { keysMax } = this.#options.jobLimits
+    if (newKeys > 0 && this.#options.tubes().keyCount + this.#keys + newKeys > keysMax) {
+      const text = `at most ${keysMax} keys may have unfinished jobs: let workers catch up, or use fewer keys`
+      return reject(request, ErrorCode.POLICY_VIOLATION, out, text)
+    }
     const allBytes = jobs.reduce((sum, { tube, ownId }) => sum + entryBytes + tube.length + ownId.length, bytes)
     const waiting = this.#waitingFor(jobs, out)
     if (waiting !== undefined) {
@@ -111,7 +123,7 @@ export class NewJobs {
     const { ids, known, keys } = numbers
     const newJobs = this.#write(jobs, numbers, dateMs)
     for (const key of keys) this.#waiting.set(key, [])
-    const put = { request, ids, known, newJobs, newTubes, bytes: allBytes, keys, end: 0 }
+    const put = { request, ids, known, newJobs, newTubes, newKeys, bytes: allBytes, keys, end: 0 }
     if (newJobs === 0) return confirm(out, () => respond(put, out))
     this.#add(put, 1)
     this.#ofTurn.push(put)
@@ -178,6 +190,17 @@ export class NewJobs {
     return count
   }
 
+  #newKeysOf (jobs: readonly NewJob[]): number {
+    const tubes = this.#options.tubes()
+    let keys: Set<string> | undefined
+    for (const job of jobs) {
+      const { tube, key } = job
+      if (key === undefined || tubes.find(tube)?.keys?.has(key) === true || this.#exists(job)) continue
+      ;(keys ??= new Set()).add(scopedKey(tube, key))
+    }
+    return keys?.size ?? 0
+  }
+
   #limitError (jobs: readonly NewJob[], newTubes: number): number {
     const { store, limits, results, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
     const { rows } = store()
@@ -189,9 +212,10 @@ export class NewJobs {
     return this.#bytes >= putsBytesMax ? ErrorCode.THROTTLING_QUOTA_EXCEEDED : ErrorCode.NONE
   }
 
-  #add ({ newJobs, newTubes, bytes }: PutInFlight, times: 1 | -1): void {
+  #add ({ newJobs, newTubes, newKeys, bytes }: PutInFlight, times: 1 | -1): void {
     this.#count += times * newJobs
     this.#tubes += times * newTubes
+    this.#keys += times * newKeys
     this.#bytes += times * bytes
   }
 
@@ -199,7 +223,7 @@ export class NewJobs {
   putSetting (id: number, request: PauseTube | SetLimits, setting: Setting, dateMs: number): void {
     const columns = { priority: 0, attempts: 0, token: 0, idempotencyKey: '', ttrMs: 0, tube: request.tube, ...setting }
     this.#options.entries.put(id, columns, noBody, dateMs)
-    const counts = { newJobs: 0, newTubes: 0, bytes: 0 }
+    const counts = { newJobs: 0, newTubes: 0, newKeys: 0, bytes: 0 }
     this.#ofTurn.push({ request, ids: nothing, known: nothing, ...counts, keys: nothing, end: 0 })
   }
 
@@ -259,6 +283,10 @@ export class NewJobs {
     this.#ofTurn = []
     this.#inFlight = []
     this.#waiting.clear()
-    this.#count = this.#tubes = this.#bytes = 0
+    this.#count =
+      this.#tubes =
+      this.#keys =
+      this.#bytes =
+        0
   }
 }

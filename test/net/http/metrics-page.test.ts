@@ -138,4 +138,18 @@ t.test('tubes of the job queue', async t => {
     'ringmq_tubes_omitted 2'
   ])
   t.ok(lines.includes('ringmq_tube_paused{tube="c"} 0'))
+
+  const limits = { concurrency: 0, keyConcurrency: 2, rate: 5, perMs: 1000, burst: 0, attemptsMax: 3 }
+  const limited = { name: 'd', ...counts, limits, heldBy: 'rate' as const, keys: 12, keysAtLimit: 13, exhausted: 14 }
+  const page = await metricsPage(createMetrics(1), () => undefined, {
+    ...facts,
+    tubes: { tubes: [limited], omitted: 0 }
+  })
+  t.same(page.text.match(/^ringmq_tube_(at|keys|exhausted).*$/gm), [
+    'ringmq_tube_at_concurrency_limit{tube="d"} 0',
+    'ringmq_tube_at_rate_limit{tube="d"} 1',
+    'ringmq_tube_keys{tube="d"} 12',
+    'ringmq_tube_keys_at_limit{tube="d"} 13',
+    'ringmq_tube_exhausted_total{tube="d"} 14'
+  ])
 })
