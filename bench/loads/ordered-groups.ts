@@ -44,7 +44,9 @@ async function placeAll (slots: GroupSlots, topic: string, groups: number): Prom
     const requested = messages.filter(({ partition }) => partition === undefined).slice(0, requestedMax)
     await Promise.all(
       requested.map(async ({ messageGroup }) =>
-        await new Promise((resolve, reject) => slots.await(topic, messageGroup, { found: resolve, failed: reject }))
+        await new Promise((resolve, reject) =>
+          slots.await(topic, messageGroup, { ordinal: 0, found: resolve, failed: reject })
+        )
       )
     )
   }

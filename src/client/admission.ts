@@ -40,9 +40,17 @@ export class Admission {
   }
 
   leave (bytes: number): void {
-    this.#calls--
     this.#bytes -= bytes + callBytes
-    if (this.#calls === 0) this.#done?.resolve()
+    this.letGo()
+  }
+
+  /** Makes {@link close} wait until {@link letGo}, for work whose steps are admitted one after the other. */
+  hold (): void {
+    this.#calls++
+  }
+
+  letGo (): void {
+    if (--this.#calls === 0) this.#done?.resolve()
   }
 
   /** Rejects further calls, and resolves when the calls in flight have completed. */

@@ -15,6 +15,7 @@ export type {
   TokenLogin
 } from './security/security-options.ts'
 export type { Admin, GroupDetails, NewTopic, PartitionDetails, TopicDetails, TopicSummary } from './admin/admin.ts'
+export type { ReleasedSlots, ReleaseSlotsOptions } from './ordered/slot-release.ts'
 export type { Acl, AclFilter, AclOperation } from './admin/acls.ts'
 export type { AlertList, MissingPart, NewSilence } from './admin/monitor-admin.ts'
 export type { ListedAlert } from './admin/monitor-merge.ts'

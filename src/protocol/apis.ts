@@ -75,6 +75,7 @@ import { offsetDelete } from './apis/offset-delete.ts'
 import { offsetFetch } from './apis/offset-fetch.ts'
 import { offsetForLeaderEpoch } from './apis/offset-for-leader-epoch.ts'
 import { orderedProduce } from './apis/ordered-produce.ts'
+import { orderedRelease } from './apis/ordered-release.ts'
 import { orderedSlots } from './apis/ordered-slots.ts'
 import { ownAcls } from './apis/own-acls.ts'
 import { produce } from './apis/produce.ts'
@@ -151,6 +152,7 @@ export const apis = {
   halfCheck,
   orderedProduce,
   orderedSlots,
+  orderedRelease,
   delayedProduce,
   delayedQuery,
   delayedCancel,

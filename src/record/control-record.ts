@@ -8,6 +8,7 @@
  * | 100 | MessagePack {voters, outgoing, learners, generation?}: the Raft group's membership from here on |
  * | 101 | MessagePack {offset}: the records below this offset are deleted |
  * | 102 | MessagePack {cleanTo, purgeTo}: how far the replicas compact the log |
+ * | 103 | MessagePack {generation}: batches that were routed by an earlier slot table are rejected from here on |
  */
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import { ControlType } from './control-types.ts'
@@ -36,7 +37,8 @@ export type ControlRecord =
   { readonly type: typeof ControlType.leaderChange } |
   GroupConfiguration & { readonly type: typeof ControlType.configuration } |
   { readonly type: typeof ControlType.logStart, readonly offset: number } |
-  CompactionEntry & { readonly type: typeof ControlType.compaction }
+  CompactionEntry & { readonly type: typeof ControlType.compaction } |
+  { readonly type: typeof ControlType.slotFence, readonly generation: number }
 
 function controlBatch (type: number, value: Uint8Array): Uint8Array {
   const key = new Uint8Array(4)
@@ -78,6 +80,10 @@ export function compactionBatch ({ cleanTo, purgeTo }: CompactionEntry): Uint8Ar
   return controlBatch(ControlType.compaction, encode({ cleanTo, purgeTo }))
 }
 
+export function slotFenceBatch (generation: number): Uint8Array {
+  return controlBatch(ControlType.slotFence, encode({ generation }))
+}
+
 /**
  * Decodes the control record of a stored batch. Returns undefined for a client's batch, and for control types that
  * other modules handle.
@@ -97,6 +103,8 @@ export function controlRecordOf (batch: Uint8Array): ControlRecord | undefined {
       return { type, offset: decode<{ offset: number }>(record!.value!).offset }
     case ControlType.compaction:
       return { type, ...decode<CompactionEntry>(record!.value!) }
+    case ControlType.slotFence:
+      return { type, ...decode<{ generation: number }>(record!.value!) }
     default:
       return undefined
   }

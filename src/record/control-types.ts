@@ -11,6 +11,8 @@ export const ControlType = {
   logStart: 101,
   /** How far the replicas compact the log and purge its tombstones. */
   compaction: 102,
+  /** Ordered producers must have routed their batches by this generation of the slot table, or a later one. */
+  slotFence: 103,
   /** The types from `put` to `relocated` record changes to a partition's pending messages. */
   put: 1000,
   deliver: 1001,

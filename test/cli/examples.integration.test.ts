@@ -77,6 +77,10 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
       await run(`group reset-offsets --group ${group} --topic orders --to-earliest --execute`)
     }
   }],
+  [/^ordered release /, async () => {
+    await sdk.orderedProducer().sendMessageGroupBatch('events', 'anna', [{ value: 'hello' }])
+    await run('group reset-offsets --group audit --topic events --to-latest --execute')
+  }],
   [/^delay send /, async () => {
     await run('delay cancel --topic orders --own-id order-17')
   }],

@@ -24,13 +24,14 @@ export interface ImageSources {
 }
 
 export function topicImage (topic: TopicState, sources: ImageSources): TopicImage {
-  const { id, name, config, partitions, slots } = topic
+  const { id, name, config, partitions, slots, slotRelease } = topic
   return {
     id,
     name,
     config,
     partitions: partitions.map((assignment, partition) => partitionImage(topic, partition, assignment, sources)),
-    ...slots === undefined ? {} : { slots }
+    ...slots === undefined ? {} : { slots },
+    ...slotRelease === undefined ? {} : { slotRelease }
   }
 }
 

@@ -5,7 +5,7 @@ import type { BrokerConfigs } from '../../base/config/replication-rates.ts'
 import type { Acl } from '../../base/domain/acl.ts'
 import type { Silence } from '../../base/domain/alert.ts'
 import type { ActorId, MemberId, NodeId, Term, TopicId } from '../../base/domain/ids.ts'
-import type { SlotTable } from '../../base/domain/message-slots.ts'
+import type { SlotRelease, SlotTable } from '../../base/domain/message-slots.ts'
 import type { SecurityEdit } from '../../security/edit.ts'
 import type { SecurityRecord } from '../../security/records.ts'
 import type { PackedSecurity } from '../../security/tables.ts'
@@ -91,19 +91,42 @@ export interface ProducerIdAllocated extends Reply {
 }
 
 /**
- * Assigns each of these slots (hash buckets of message groups) to a partition, for as long as the topic exists. The
- * reply is {@link SlotsAssigned}.
+ * Assigns each of these slots (hash buckets of message groups) to a partition, until they are released. The reply
+ * is {@link SlotsAssigned}.
  */
 export interface AssignSlots extends Request {
   readonly kind: 'assign-slots'
   readonly topicId: TopicId
+  /** An empty list reads the whole table. */
   readonly slots: readonly number[]
+  /** Whether the client names the generation in its batches. Any other client pins the topic's slots. */
+  readonly namesGeneration?: boolean
 }
 
 export interface SlotsAssigned extends Reply, Outcome {
   readonly kind: 'slots-assigned'
   /** The partition of each slot in the request. */
   readonly partitions: readonly number[]
+  /** Absent below feature level 13, where it is 0. */
+  readonly generation?: number
+}
+
+/** Begins a release of a topic's slots, or finishes one. The reply is {@link SlotsReleased}. */
+export interface ReleaseSlots extends Request {
+  readonly kind: 'release-slots'
+  readonly topicId: TopicId
+  /** The generation of the release to finish. */
+  readonly finishes?: number
+  /** Lifts the pin, see {@link SlotRelease.isPinned}. */
+  readonly oldProducersStopped?: boolean
+}
+
+export interface SlotsReleased extends Reply, Outcome {
+  readonly kind: 'slots-released'
+  readonly generation: number
+  /** The numbers of the topic's partitions and of its assigned slots. */
+  readonly partitions: number
+  readonly slots: number
 }
 
 /** One topic that gets more partitions. */
@@ -567,6 +590,7 @@ export interface TopicImage {
    * The partition of each slot (a hash bucket of message groups). Undefined until the topic's first slot is assigned.
    */
   readonly slots?: SlotTable | undefined
+  readonly slotRelease?: SlotRelease | undefined
 }
 
 /** The reply to {@link SubscribeMetadata}. */
@@ -631,6 +655,7 @@ export type ControllerRequest =
   DescribeQuorum |
   AllocateProducerId |
   AssignSlots |
+  ReleaseSlots |
   Join |
   ReadMetadata |
   BrokerLeaving |
@@ -652,6 +677,7 @@ export type ControllerReply =
   QuorumDescribed |
   ProducerIdAllocated |
   SlotsAssigned |
+  SlotsReleased |
   Joined |
   MetadataRead |
   BrokerLeft |

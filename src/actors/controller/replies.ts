@@ -111,6 +111,8 @@ export function rejection (request: ActiveRequest, errorCode: number, errorMessa
       }
     case 'assign-slots':
       return { kind: 'slots-assigned', ...problem, partitions: [] }
+    case 'release-slots':
+      return { kind: 'slots-released', ...problem, generation: 0, partitions: 0, slots: 0 }
     case 'open-groups':
       return { kind: 'groups-opened', ...problem }
     case 'read-metadata':

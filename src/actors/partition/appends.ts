@@ -127,6 +127,9 @@ export class Appends {
         this.#options.metrics.duplicate()
         return this.#respondStored(append, check, 0, out)
       }
+      // Ordered producers are idempotent. The retry of a batch that was stored before the fence has succeeded above.
+      const fenced = this.#state.slotFence?.errorFor(records, this.#replica.highWatermark) ?? ErrorCode.NONE
+      if (fenced !== ErrorCode.NONE) return this.#reject(append, fenced, out)
       if (check.kind === 'old-epoch') return this.#reject(append, ErrorCode.INVALID_PRODUCER_EPOCH, out)
       if (check.kind !== 'next' && !this.#startsAnyway(append, out)) return
     }

@@ -276,6 +276,25 @@ export interface PartitionConfig extends LogConfig {
   readonly dedup?: DedupConfig | undefined
 }
 
+/**
+ * Makes the partition reject ordered batches of earlier generations, and reports what it holds once that is committed.
+ * The reply is {@link SlotsFenced}.
+ */
+export interface FenceSlots extends Request {
+  readonly kind: 'fence-slots'
+  readonly generation: number
+}
+export interface SlotsFenced extends Reply {
+  readonly kind: 'slots-fenced'
+  readonly errorCode: number
+  readonly startOffset: number
+  /** The offset after the last batch that consumers can see. */
+  readonly endOffset: number
+  /** The number of delayed and half messages. */
+  readonly pending: number
+  readonly hasOpenTransaction: boolean
+}
+
 export type PartitionRequest =
   Append |
   Fetch |
@@ -283,6 +302,7 @@ export type PartitionRequest =
   ListOffset |
   EpochEnd |
   DeleteRecords |
+  FenceSlots |
   DescribeProducers |
   AbortTransaction |
   DescribeLog |
@@ -304,6 +324,7 @@ const rejections = {
   'list-offset': { kind: 'listed-offset', offset: -1, leaderEpoch: -1, plan: null },
   'epoch-end': { kind: 'epoch-ended', leaderEpoch: -1, endOffset: -1 },
   'delete-records': { kind: 'records-deleted', logStartOffset: -1 },
+  'fence-slots': { kind: 'slots-fenced', startOffset: -1, endOffset: -1, pending: 0, hasOpenTransaction: false },
   'describe-producers': { kind: 'producers-described', producers: [] },
   'abort-transaction': { kind: 'transaction-aborted' },
   'describe-log': { kind: 'log-described', bytes: 0, lag: 0 },

@@ -1,6 +1,6 @@
 /**
  * The partition state that is derived from the log's batches: the producers' sequences, their transactions, the log
- * start set by deletions, the compaction entries, and the deduplication table.
+ * start set by deletions, the compaction entries, the deduplication table, and the fence for ordered producers.
  */
 import { decode, encode } from '../../base/encoding/msgpack.ts'
 import type { Offset } from '../../base/domain/ids.ts'
@@ -27,6 +27,7 @@ import { type DedupConfig, Deduplication, type DedupSnapshot } from './deduplica
 import { LogStarts, type LogStartsSnapshot } from './log-starts.ts'
 import type { DescribedProducer } from './messages.ts'
 import { ProducerState } from './producer-state.ts'
+import { SlotFence, type SlotFenceSnapshot } from './slot-fence.ts'
 import { Transactions, type TransactionsSnapshot } from './transactions.ts'
 
 type PendingSnapshot = readonly [pendingFrom?: number, highestJob?: number]
@@ -52,6 +53,8 @@ type CompactedSnapshot = readonly [
   forgottenAt: number,
   rest: Uint8Array
 ]
+/** The format written once the topic's slots have been released. It wraps a snapshot in any other format. */
+type FencedSnapshot = readonly [form: 'partition-5', fence: SlotFenceSnapshot, rest: Uint8Array]
 
 export class PartitionState implements DerivedState {
   readonly producers = new ProducerState(undefined, producerId => this.transactions?.openFrom(producerId) !== undefined)
@@ -61,6 +64,8 @@ export class PartitionState implements DerivedState {
   isOutdated = false
   readonly starts = new LogStarts()
   readonly compactions = new CompactionEntries()
+  /** Undefined if the log has had no fence. */
+  slotFence: SlotFence | undefined
   /** The offset of the first pending message. Undefined if there never was one, so that the log need not be scanned. */
   pendingFrom: Offset | undefined
   /** The highest job number ever assigned in this partition. */
@@ -110,6 +115,7 @@ export class PartitionState implements DerivedState {
       const control = controlRecordOf(batch)
       if (control?.type === ControlType.compaction) this.compactions.add(baseOffsetOf(batch, 0), control)
       if (control?.type === ControlType.logStart) this.starts.add(baseOffsetOf(batch, 0), control.offset)
+      if (control?.type === ControlType.slotFence) this.fence(baseOffsetOf(batch, 0), control.generation)
       return
     }
     this.wrote(batch, baseOffsetOf(batch, 0))
@@ -149,6 +155,10 @@ export class PartitionState implements DerivedState {
     if (inTransaction) (this.transactions ??= new Transactions()).wrote(id, epoch, offset)
   }
 
+  fence (offset: number, generation: number): void {
+    ;(this.slotFence ??= new SlotFence()).add(offset, generation)
+  }
+
   /** Applies a transaction marker. */
   end (batch: Uint8Array, offset: number): void {
     const { producerId, epoch, number, isCommit, coordinatorTerm } = markerOf(batch)
@@ -176,6 +186,7 @@ export class PartitionState implements DerivedState {
     this.producers.truncate(end)
     this.starts.truncate(end)
     this.compactions.truncate(end)
+    this.slotFence?.truncate(end)
     this.dedup?.truncate(end)
     if (this.pendingFrom !== undefined && this.pendingFrom >= end) this.pendingFrom = undefined
   }
@@ -190,6 +201,11 @@ export class PartitionState implements DerivedState {
   }
 
   snapshot (below = Infinity): Uint8Array {
+    const [fence, rest] = [this.slotFence?.snapshot(below), this.#unfencedSnapshot(below)]
+    return fence === undefined ? rest : encode(['partition-5', fence, rest] satisfies FencedSnapshot)
+  }
+
+  #unfencedSnapshot (below: number): Uint8Array {
     const [entries, rest] = [this.compactions.snapshot(below), this.#uncompactedSnapshot(below)]
     const { forgottenAt } = this.producers
     return entries.length === 0 && forgottenAt === -1
@@ -221,6 +237,12 @@ export class PartitionState implements DerivedState {
 
   restore (bytes: Uint8Array): void {
     const snapshot = decode<readonly unknown[]>(bytes)
+    const [, fence, rest] = snapshot[0] === 'partition-5' ? snapshot as FencedSnapshot : [] as const
+    this.slotFence = fence && new SlotFence(fence)
+    this.#restoreUnfenced(rest ?? bytes, rest === undefined ? snapshot : decode(rest))
+  }
+
+  #restoreUnfenced (bytes: Uint8Array, snapshot: readonly unknown[]): void {
     const [, entries = [], forgottenAt = -1, rest] = snapshot[0] === 'partition-4' ? snapshot as CompactedSnapshot : []
     this.compactions.restore(entries)
     this.producers.forgottenAt = forgottenAt

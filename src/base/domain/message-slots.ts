@@ -1,6 +1,6 @@
 /**
  * Maps the groups of ordered messages to partitions. Each message group hashes to one of 4,096 slots. A slot is
- * assigned to a partition when the first message needs it, and keeps that partition for as long as the topic exists. A
+ * assigned to a partition when the first message needs it, and keeps that partition until an operator releases it. A
  * group therefore stays in its partition when the topic gets more partitions, and a table of 8 KiB serves any number of
  * groups.
  *
@@ -11,6 +11,7 @@
 import { murmur2 } from '../encoding/murmur2.ts'
 
 export const slotCount = 4096
+export const allSlots = (): number[] => Array.from({ length: slotCount }, (_, slot) => slot)
 /** The first feature level that supports slot tables. */
 export const slotsLevel = 6
 const free = 0xffff
@@ -21,6 +22,32 @@ export const slotPartitionsMax = free
  * A big-endian uint16 partition index for each slot. A table is immutable, because several metadata states share it.
  */
 export type SlotTable = Uint8Array
+
+/**
+ * What a topic remembers so that its slots can be released, since feature level 13. Each release begins a *generation*
+ * of the table, and producers name in each batch the generation that they routed it by.
+ */
+export interface SlotRelease {
+  readonly generation: number
+  /** The last generation whose release has finished. */
+  readonly finished: number
+  /** Whether a client that names no generation has been told slots, which it may use for ever. */
+  readonly isPinned: boolean
+  /** While a release is unfinished, the slots that producers have asked for in its generation. */
+  readonly kept?: SlotTable | undefined
+}
+
+export interface TopicSlots {
+  /** Undefined until the topic's first slot is assigned. */
+  readonly slots?: SlotTable | undefined
+  /** Undefined if only clients that name no generation have used the topic. */
+  readonly slotRelease?: SlotRelease | undefined
+}
+
+export const isPinned = ({ slots, slotRelease }: TopicSlots): boolean => slotRelease?.isPinned ?? slots !== undefined
+
+/** Returns the table of the slots that hold for the whole of the current generation. */
+export const settledSlots = ({ slots, slotRelease }: TopicSlots): SlotTable | undefined => slotRelease?.kept ?? slots
 
 /** A reusable buffer for encoding one group name. Allocating a buffer per name would cost more than the hashing. */
 const scratch = Buffer.allocUnsafeSlow(768)
@@ -54,6 +81,15 @@ export function withSlots (
     changed[2 * slot + 1] = partitions[i]! & 0xff
   }
   return changed
+}
+
+/** Returns a copy that keeps no larger buffer alive, such as that of a snapshot or a message. */
+export function copySlots ({ slots, slotRelease }: TopicSlots): TopicSlots {
+  const kept = slotRelease?.kept?.slice()
+  return {
+    slots: slots?.slice(),
+    ...slotRelease !== undefined && { slotRelease: { ...slotRelease, ...kept !== undefined && { kept } } }
+  }
 }
 
 /** Returns the number of slots of each partition. */

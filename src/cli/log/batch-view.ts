@@ -31,6 +31,7 @@ const kinds: Readonly<Record<number, string>> = {
   [ControlType.configuration]: 'configuration',
   [ControlType.logStart]: 'log-start',
   [ControlType.compaction]: 'compaction',
+  [ControlType.slotFence]: 'slot-fence',
   [ControlType.put]: 'pending-put',
   [ControlType.deliver]: 'pending-deliver',
   [ControlType.change]: 'pending-change',

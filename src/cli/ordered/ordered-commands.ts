@@ -1,10 +1,12 @@
-/** Implements `ordered list` and `describe`, which show the partitions of message groups. */
+/** Implements the `ordered` commands, which show the partitions of message groups and release them. */
 import { printable } from '../../base/text/printable.ts'
+import { TopicRouter } from '../../client/cluster/topic-router.ts'
 import { type OrderedTopic, orderedTopic, placedGroups } from '../../client/ordered/slot-list.ts'
-import type { ClientFlags, Session } from '../client-session.ts'
+import { releaseSlots, type ReleaseSlotsOptions } from '../../client/ordered/slot-release.ts'
+import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine } from '../terminal/output.ts'
-import { Table } from '../terminal/table.ts'
+import { plural, Table } from '../terminal/table.ts'
 
 export async function listOrdered ({ cluster, config }: Session, { json }: ClientFlags): Promise<void> {
   const topics = config.topic === ''
@@ -52,4 +54,14 @@ export async function describeGroups (
       )
     )
   }
+}
+
+export async function releaseOrdered (
+  { cluster, config }: Session,
+  flags: ClientFlags & ReleaseSlotsOptions
+): Promise<void> {
+  const topic = requireTopic(config)
+  const { freed, kept } = await releaseSlots(new TopicRouter(cluster), topic, flags)
+  if (flags.json === true) return printJson({ topic, freed, kept })
+  printLine(`freed ${plural(freed, 'slot')} of ${topic}${kept === 0 ? '' : `; ${kept} in use kept their partitions`}`)
 }

@@ -6,7 +6,7 @@ export function addOrderedCommands (program: Command): void {
   const add = addClientGroup(
     program,
     'ordered',
-    'show how ordered messages are spread over partitions',
+    'show and renew how ordered messages are spread over partitions',
     () => import('./ordered-commands.ts')
   )
 
@@ -24,4 +24,13 @@ export function addOrderedCommands (program: Command): void {
     commands => commands.describeGroups
   )
     .option('--topic <name>', 'their topic')
+  add(
+    'release',
+    'free the slots of a topic that all groups have read, so that added partitions get their share',
+    ['release --topic events --delete-messages'],
+    commands => commands.releaseOrdered
+  )
+    .option('--topic <name>', 'the topic')
+    .option('--delete-messages', 'delete its messages, which a later group would read out of order')
+    .option('--old-producers-stopped', 'confirm that no ordered producer of an earlier version or other library runs')
 }

@@ -11,6 +11,7 @@ import type { Acl, AclFilter } from './acls.ts'
 import type { Group, GroupOffset, GroupSummary } from './group-admin.ts'
 import type { AlertList, MonitorAdmin, NewSilence } from './monitor-admin.ts'
 import type { OpenClient } from '../open-client.ts'
+import type { ReleasedSlots, ReleaseSlotsOptions } from '../ordered/slot-release.ts'
 import type { Quota, QuotaChanges, QuotaEntity } from './quotas.ts'
 import type { SecurityAdmin, UserOptions, UserSummary } from './security-admin.ts'
 import { warnOnce } from '../warnings.ts'
@@ -181,6 +182,23 @@ export class Admin {
     return await this.#ofTopic(name, async ({ router }) => {
       const { deleteBelow } = await import('./topic-admin.ts')
       return Object.fromEntries(await deleteBelow(router.cluster, name, new Map(offsets)))
+    })
+  }
+
+  /**
+   * Frees the slots of a topic with ordered messages, so that added partitions get their share of the message groups.
+   * Producers may keep running. All consumer groups must have read everything, and no delayed message may be waiting.
+   *
+   * @throws RingMQError  POLICY_VIOLATION with the reason, if a message group could get out of order
+   * @example const { freed } = await admin.releaseSlots('orders', { deleteMessages: true })
+   */
+  async releaseSlots (name: string, options: ReleaseSlotsOptions = {}): Promise<ReleasedSlots> {
+    requireObject('options', options, '{ deleteMessages: true }')
+    const problem = optionsProblem(options, ['deleteMessages', 'oldProducersStopped'])
+    if (problem !== undefined) throw problem
+    return await this.#ofTopic(name, async ({ router }) => {
+      const { releaseSlots } = await import('../ordered/slot-release.ts')
+      return await releaseSlots(router, name, options)
     })
   }
 

@@ -4,6 +4,7 @@ import type { Admission } from '../admission.ts'
 import { durationMs } from '../arguments.ts'
 import { DelayedWriter } from './delayed-writer.ts'
 import { parseMessageId } from './message-id.ts'
+import type { MarkBatch } from '../producer/batch-builder.ts'
 import type { RawSend, SentMessage } from '../producer/message-to-send.ts'
 import type { Partitioner } from '../producer/producer-options.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
@@ -12,8 +13,8 @@ export class DelayedSends {
   readonly #writer: DelayedWriter
   readonly #inFlight = new Set<Promise<unknown>>()
 
-  constructor (router: TopicRouter, admission: Admission, partitioner: Partitioner) {
-    this.#writer = new DelayedWriter(router, admission, delayedProduce, partitioner)
+  constructor (router: TopicRouter, admission: Admission, partitioner: Partitioner, mark?: MarkBatch) {
+    this.#writer = new DelayedWriter(router, admission, delayedProduce, partitioner, mark)
   }
 
   /** @param isPart  see {@link Admission.enter} */

@@ -8,7 +8,7 @@ import type { halfPrepare } from '../../protocol/apis/half-prepare.ts'
 import { Codec } from '../../record/compression.ts'
 import type { Admission } from '../admission.ts'
 import type { RawMessage } from '../arguments.ts'
-import { BatchBuilder } from '../producer/batch-builder.ts'
+import { BatchBuilder, type MarkBatch } from '../producer/batch-builder.ts'
 import { type BrokerError, topicError } from '../errors/broker-error.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -71,13 +71,16 @@ export class DelayedWriter {
   #producer: Promise<ProducerIdentity> | undefined
   readonly #partitioner: Partitioner
   readonly #choice: PartitionChoice
+  readonly #mark: MarkBatch | undefined
 
   constructor (
     router: TopicRouter,
     admission: Admission,
     api: typeof delayedProduce | typeof halfPrepare,
-    partitioner: Partitioner = 'key'
+    partitioner: Partitioner = 'key',
+    mark?: MarkBatch
   ) {
+    this.#mark = mark
     this.#partitioner = partitioner
     this.#choice = new PartitionChoice(partitioner)
     this.#api = api
@@ -175,6 +178,7 @@ export class DelayedWriter {
             records = sequence.stamp(builder, Codec.none)
           }
           topicId = id
+          this.#mark?.(topic, records)
           return await this.#store(connection, topic, id, partition, records)
         }, outage)
         if (stored.rejection === undefined) sequence.advance(builder.count)

@@ -3,6 +3,9 @@
  * A cached slot resolves synchronously. The others are looked up with one request per topic and turn of the event loop.
  * Messages that wait for a slot stay in order and do not block other slots, so groups that have had messages before
  * keep working while the cluster has no active controller.
+ *
+ * After an operator has released the slots, partitions reject batches that name the cached generation. All messages of
+ * the topic then wait until none is in flight, and the rejected ones are routed again ahead of the later ones.
  */
 import { slotCount, slotOf, slotPartitionsMax } from '../../base/domain/message-slots.ts'
 import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
@@ -13,11 +16,14 @@ import type { TopicRouter } from '../cluster/topic-router.ts'
 
 /** A message that waits for the partition of its slot. Exactly one of the two methods is called, once. */
 export interface Waiter {
+  /** The message's place in call order. */
+  readonly ordinal: number
   found(partition: number): void
   failed(error: unknown): void
 }
 
-interface TopicSlots {
+export interface TopicSlots {
+  readonly name: string
   /** The id of the topic that the slots belong to. A recreated topic has the same name but different slots. */
   id: string | undefined
   /** The partition of each slot, or {@link unknown}. */
@@ -29,6 +35,12 @@ interface TopicSlots {
   readonly waiting: Map<number, Waiter[]>
   /** The slots to include in the next request. */
   toRequest: number[]
+  /** The generation of the oldest cached slot. While none is cached, it is the lowest one that is acceptable. */
+  generation: number
+  /** `stale` lasts from the first rejected batch until no call is in flight. */
+  cache: 'empty' | 'filled' | 'stale'
+  /** The number of calls whose messages have their partitions and no outcome yet. */
+  inFlight: number
 }
 
 const topicsMax = 1000
@@ -75,25 +87,59 @@ export class GroupSlots {
       return
     }
     slots.waiting.set(slot, [waiter])
-    if (slots.toRequest.push(slot) === 1) {
-      setImmediate(() => {
-        this.#request(topic, slots).catch(() => {})
-      }) // errors are passed to the waiters
-    }
+    if (slots.toRequest.push(slot) === 1) this.#requestSoon(slots)
   }
 
-  async #request (name: string, slots: TopicSlots): Promise<void> {
+  /** Returns the generation that the topic's batches must name. It does not change while a call is in flight. */
+  generationOf (topic: string): number {
+    return this.#topics.get(topic)?.generation ?? 0
+  }
+
+  /** Counts a call whose messages have just got their partitions, until {@link leave}. */
+  enter (topic: string): TopicSlots {
+    const slots = this.#topics.get(topic) ?? this.#of(topic)
+    slots.inFlight++
+    return slots
+  }
+
+  /** Drops the cached slots, because a partition has rejected their generation. */
+  outdate (slots: TopicSlots): void {
+    if (slots.cache !== 'stale') slots.partitions.fill(unknown)
+    slots.cache = 'stale'
+  }
+
+  leave (slots: TopicSlots): void {
+    if (--slots.inFlight > 0 || slots.cache !== 'stale') return
+    slots.cache = 'empty'
+    slots.generation++
+    this.#requestSoon(slots)
+  }
+
+  #requestSoon (slots: TopicSlots): void {
+    setImmediate(() => {
+      // Errors are passed to the waiters.
+      if (slots.cache !== 'stale' && slots.toRequest.length > 0) this.#request(slots).catch(() => {})
+    })
+  }
+
+  async #request (slots: TopicSlots): Promise<void> {
     const requested = slots.toRequest
     slots.toRequest = []
     const take = (slot: number): readonly Waiter[] => {
       const waiters = slots.waiting.get(slot)!
       slots.waiting.delete(slot)
-      return waiters
+      return waiters.sort((a, b) => a.ordinal - b.ordinal)
     }
     try {
-      const { id, partitions } = await this.#partitionsOf(name, requested)
+      const { id, generation, partitions } = await this.#partitionsOf(slots, requested)
+      if (slots.cache === 'stale' || (slots.id === id && generation < slots.generation)) {
+        slots.toRequest.push(...requested)
+        return this.#requestSoon(slots)
+      }
       if (slots.id !== id) slots.partitions.fill(unknown)
+      if (slots.id !== id || slots.cache === 'empty') slots.generation = generation
       slots.id = id
+      slots.cache = 'filled'
       for (const [i, slot] of requested.entries()) {
         slots.partitions[slot] = partitions[i]!
         for (const waiter of take(slot)) waiter.found(partitions[i]!)
@@ -104,9 +150,9 @@ export class GroupSlots {
   }
 
   async #partitionsOf (
-    name: string,
+    { name, generation: generationMin }: TopicSlots,
     slots: readonly number[]
-  ): Promise<{ readonly id: string, readonly partitions: readonly number[] }> {
+  ): Promise<{ readonly id: string, readonly generation: number, readonly partitions: readonly number[] }> {
     const { cluster } = this.#router
     let isAgain = false
     return await retrying(cluster.timeoutMs, async inTime => {
@@ -115,12 +161,12 @@ export class GroupSlots {
         await inTime(this.#router.findFor('Write', name, true))
       isAgain = true
       const connection = await inTime(cluster.any())
-      const request = { topicId: id.replaceAll('-', ''), slots }
-      const { errorCode, errorMessage, partitions } = await inTime(
+      const request = { topicId: id.replaceAll('-', ''), slots, generationMin }
+      const { errorCode, errorMessage, generation, partitions } = await inTime(
         requestExtension(connection, orderedSlots, request, orderedMessages)
       )
       checkTopic(name, errorCode, errorMessage, 'Write', this.#router.cluster.username)
-      return { id, partitions }
+      return { id, generation, partitions }
     })
   }
 
@@ -131,14 +177,18 @@ export class GroupSlots {
       known !== undefined && (id === undefined || known.id === undefined || known.id === id || known.waiting.size > 0)
     ) return known
     if (known === undefined && this.#topics.size >= topicsMax) {
-      const idle = this.#topics.entries().find(([, { waiting }]) => waiting.size === 0)
+      const idle = this.#topics.entries().find(([, { waiting, inFlight }]) => waiting.size + inFlight === 0)
       if (idle !== undefined) this.#topics.delete(idle[0])
     }
     const slots: TopicSlots = {
+      name,
       id,
       partitions: new Uint16Array(slotCount).fill(unknown),
       waiting: new Map(),
-      toRequest: []
+      toRequest: [],
+      generation: 0,
+      cache: 'empty',
+      inFlight: 0
     }
     this.#topics.set(name, slots)
     return slots

@@ -1,8 +1,10 @@
 /** Writes each ordered message to the partition of its message group. */
 import { AsyncLocalStorage } from 'node:async_hooks'
+import { setSlotGeneration } from '../../base/domain/slot-generation.ts'
 import type { Admission } from '../admission.ts'
+import { BrokerError } from '../errors/broker-error.ts'
 import { GroupSlots } from './group-slots.ts'
-import type { RawSend, SentMessage } from '../producer/message-to-send.ts'
+import { type RawSend, SendBatchError, type SentMessage } from '../producer/message-to-send.ts'
 import { allSent, sizeOf } from '../producer/message-writer.ts'
 import { ProducerWriter } from '../producer/producer-writer.ts'
 import type { ProducerSettings } from '../producer/producer-options.ts'
@@ -18,46 +20,96 @@ export class OrderedWriter {
   readonly #admission: Admission
   readonly #slots: GroupSlots
   readonly #writer: ProducerWriter
+  /** The number of messages so far. */
+  #count = 0
 
   constructor (router: TopicRouter, admission: Admission, settings: ProducerSettings, closing: AbortSignal) {
     this.#admission = admission
-    this.#slots = new GroupSlots(router)
-    this.#writer = new ProducerWriter(router, admission, settings, true, closing)
+    const slots = this.#slots = new GroupSlots(router)
+    const mark = (topic: string, batch: Uint8Array): void => setSlotGeneration(batch, slots.generationOf(topic))
+    this.#writer = new ProducerWriter(router, admission, { ...settings, mark }, true, closing)
   }
 
   /** Resolves when the message is stored. The messages of a group are stored in call order. */
   send (message: GroupedMessage): Promise<SentMessage> {
     return this.#slots.place([message])
-      ? this.#writer.messages.send(message, false)
+      ? this.#store(message, this.#count++, false)
       : this.write([message]).then(([sent]) => sent!)
   }
 
   /** Like {@link send}, for several messages of one topic. */
   async write (messages: readonly GroupedMessage[]): Promise<SentMessage[]> {
-    if (this.#slots.place(messages)) return await this.#writer.messages.sendBatch(messages, false)
-    const bytes = messages.reduce((sum, message) => sum + sizeOf(message), 0)
+    const first = this.#count
+    this.#count += messages.length
+    const isPlaced = this.#slots.place(messages)
+    const bytes = isPlaced ? 0 : messages.reduce((sum, message) => sum + sizeOf(message), 0)
     this.#admission.enter(bytes)
     try {
-      return await this.#writeEach(messages)
+      if (isPlaced) return messages.length === 0 ? [] : await this.#storeAll(messages, first)
+      return await settled(
+        messages.map((message, i) =>
+          message.partition === undefined ? this.#storeLater(message, first + i) : this.#store(message, first + i, true)
+        )
+      )
     } finally {
       this.#admission.leave(bytes)
     }
   }
 
-  async #writeEach (messages: readonly GroupedMessage[]): Promise<SentMessage[]> {
-    const results = await Promise.all(messages.map(async message => {
-      const sent = message.partition !== undefined
-        ? this.#writer.messages.send(message)
-        : new Promise<SentMessage>((resolve, reject) => {
-          // The lookup runs in the async context of the first waiter. Binding lets each message keep its own trace.
-          const found = AsyncLocalStorage.bind((partition: number): void => {
-            message.partition = partition
-            resolve(this.#writer.messages.send(message))
-          })
-          this.#slots.await(message.topic, message.messageGroup, { found, failed: reject })
-        })
-      return await sent.catch((error: Error) => error)
-    }))
-    return allSent(results)
+  /** Stores a message that has its partition. @param isPart  see {@link Admission.enter} */
+  async #store (message: GroupedMessage, ordinal: number, isPart: boolean): Promise<SentMessage> {
+    const slots = this.#slots.enter(message.topic)
+    let again: Promise<SentMessage>
+    // The client must not close between a rejection and the second attempt.
+    this.#admission.hold()
+    try {
+      return await this.#writer.messages.send(message, isPart)
+    } catch (error) {
+      if (!isStale(error)) throw error
+      this.#slots.outdate(slots)
+      this.#admission.hold()
+      again = this.#storeLater(message, ordinal).finally(() => this.#admission.letGo())
+    } finally {
+      this.#slots.leave(slots)
+      this.#admission.letGo()
+    }
+    return await again
+  }
+
+  async #storeAll (messages: readonly GroupedMessage[], first: number): Promise<SentMessage[]> {
+    const slots = this.#slots.enter(messages[0]!.topic)
+    let again: Promise<SentMessage[]>
+    try {
+      return await this.#writer.messages.sendBatch(messages, false)
+    } catch (error) {
+      const results = error instanceof SendBatchError ? error.results : [error as Error]
+      if (!results.some(isStale)) throw error
+      this.#slots.outdate(slots)
+      again = settled(results.map((result, i) => isStale(result) ? this.#storeLater(messages[i]!, first + i) : result))
+    } finally {
+      this.#slots.leave(slots)
+    }
+    return await again
+  }
+
+  /** Stores a message once the partition of its group is known. */
+  #storeLater (message: GroupedMessage, ordinal: number): Promise<SentMessage> {
+    return new Promise((resolve, reject) => {
+      // The lookup runs in the async context of the first waiter. Binding lets each message keep its own trace.
+      const found = AsyncLocalStorage.bind((partition: number): void => {
+        message.partition = partition
+        resolve(this.#store(message, ordinal, true))
+      })
+      this.#slots.await(message.topic, message.messageGroup, { ordinal, found, failed: reject })
+    })
   }
 }
+
+/** Whether a message was not stored, because the slots were released after it had got its partition. */
+const isStale = (error: unknown): boolean => error instanceof BrokerError && error.code === 'STALE_MEMBER_EPOCH'
+
+async function settled (results: ReadonlyArray<Promise<SentMessage> | SentMessage | Error>): Promise<SentMessage[]> {
+  return allSent(await Promise.all(results.map(async result => await Promise.resolve(result).catch(asError))))
+}
+
+const asError = (error: Error): Error => error

@@ -26,7 +26,7 @@ async function partitionsOf (cluster: Cluster, name: string): Promise<readonly n
   const { errorCode, errorMessage, partitions } = await requestExtension(
     await cluster.any(),
     orderedSlots,
-    { name, slots: [] },
+    { name, slots: [], generationMin: 0 },
     orderedMessages
   )
   check(errorCode, errorMessage, { topic: ['Describe', name] })

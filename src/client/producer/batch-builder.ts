@@ -30,6 +30,9 @@ const transactionalFlag = 0x10
  */
 const timestampDeltaMax = 2 ** 30
 
+/** Changes the header of an encoded batch, outside its checksum, before it is sent. */
+export type MarkBatch = (topic: string, batch: Uint8Array) => void
+
 export class BatchBuilder {
   readonly #target: number
   #bytes: Buffer

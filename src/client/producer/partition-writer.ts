@@ -22,7 +22,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
-import { BatchBuilder, codecFor } from './batch-builder.ts'
+import { BatchBuilder, codecFor, type MarkBatch } from './batch-builder.ts'
 import { isShutOut } from '../errors/access-error.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -55,6 +55,7 @@ export interface PartitionWriterOptions {
   readonly stopsAtFailure?: boolean
   /** Receives the number of messages that the topic's deduplication dropped from a batch. */
   readonly onDuplicates?: (count: number) => void
+  readonly mark?: MarkBatch | undefined
 }
 
 /** The maximum number of batches in flight. A partition recognises retries of only this many batches per producer. */
@@ -283,6 +284,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
       batch.records = this.#sequence.stamp(builder, codecFor(builder, this.#options))
       this.#sequence.advance(builder.count)
     }
+    this.#options.mark?.(topic, batch.records)
     const timeoutMs = brokerTimeoutMs(this.#router.cluster.responseTimeoutMs)
     const { onDuplicates } = this.#options
     const options = { topic, partition, acks, timeoutMs, countsDuplicates: onDuplicates !== undefined }

@@ -1,6 +1,6 @@
 /** Writes a producer's non-transactional messages, with one `PartitionWriter` for each partition. */
 import type { Admission } from '../admission.ts'
-import type { BatchBuilder } from './batch-builder.ts'
+import type { BatchBuilder, MarkBatch } from './batch-builder.ts'
 import { DelayedSends } from '../delayed/delayed-sends.ts'
 import { Accumulators } from './accumulator.ts'
 import { MessageWriter, type MessageWriterOptions } from './message-writer.ts'
@@ -9,12 +9,14 @@ import { PartitionWriter } from './partition-writer.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
+type WriterSettings = ProducerSettings & { readonly mark?: MarkBatch }
+
 const acksNumbers = { all: -1, leader: 1, none: 0 } as const
 
 export class ProducerWriter {
   readonly messages: MessageWriter
   readonly #router: TopicRouter
-  readonly #settings: ProducerSettings
+  readonly #settings: WriterSettings
   readonly #closing: AbortSignal
   readonly #delayed: DelayedSends
   readonly #accumulators = new Accumulators<BatchBuilder, BatchResponse, PartitionWriter>()
@@ -23,7 +25,7 @@ export class ProducerWriter {
   constructor (
     router: TopicRouter,
     admission: Admission,
-    settings: ProducerSettings,
+    settings: WriterSettings,
     isPart: MessageWriterOptions['isPart'] = false,
     closing = admission.closing
   ) {
@@ -33,7 +35,7 @@ export class ProducerWriter {
     const accumulatorOf = (topic: KnownTopic, partition: number): PartitionWriter =>
       this.#accumulators.get(topic.name, partition) ??
         this.#accumulators.add(topic.name, partition, this.#open(topic, partition))
-    this.#delayed = new DelayedSends(router, admission, settings.partitioner)
+    this.#delayed = new DelayedSends(router, admission, settings.partitioner, settings.mark)
     const sendDelayed = this.#delayed.send.bind(this.#delayed)
     this.messages = new MessageWriter(router, admission, { settings, accumulatorOf, isPart, sendDelayed })
     if (settings.lingerMs > 0) {

@@ -3,6 +3,7 @@
  * finds a partition's actor without leaving the thread. The copy may be stale, so a partition itself checks that it
  * leads.
  */
+import { copySlots } from '../../base/domain/message-slots.ts'
 import {
   noNode,
   type BrokerImage,
@@ -95,8 +96,7 @@ export class MetadataCache {
   }
 
   #set (image: TopicImage): void {
-    // `slots` is a view into the whole message, so it is copied.
-    const topic = image.slots === undefined ? image : { ...image, slots: image.slots.slice() }
+    const topic = image.slots === undefined ? image : { ...image, ...copySlots(image) }
     const before = this.#byId.get(topic.id)
     if (before !== undefined && before.name !== topic.name && this.#byName.get(before.name) === before) {
       this.#byName.delete(before.name)

@@ -53,6 +53,7 @@ import {
   handleListOffsets,
   handleOffsetForLeaderEpoch
 } from './requests/offsets.ts'
+import { handleOrderedRelease } from './requests/ordered-release.ts'
 import { handleOrderedProduce, handleOrderedSlots } from './requests/ordered.ts'
 import { handleDelayedProduce, handleHalfPrepare, handleProduce } from './requests/produce.ts'
 import {
@@ -186,6 +187,7 @@ export const routes: Routes = {
   halfState: handleHalfState,
   orderedProduce: handleOrderedProduce,
   orderedSlots: handleOrderedSlots,
+  orderedRelease: handleOrderedRelease,
   delayedProduce: handleDelayedProduce,
   delayedQuery: pendingHandler('query'),
   delayedCancel: pendingHandler('cancel'),

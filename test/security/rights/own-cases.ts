@@ -58,6 +58,9 @@ const orderedCases = [
     'some slots': { needs: ['Topic Write'], request: ({ topicId }) => ({ topicId, slots: [1] }) },
     'the whole table': { needs: ['Topic Describe'], request: ({ name }) => ({ name, slots: [] }) }
   }),
+  ...casesOf('orderedRelease', {
+    'a report': { needs: ['Topic Alter', 'Cluster Describe'], request: ({ name }) => ({ name, step: 1 }) }
+  }),
   ...casesOf('orderedProduce', {
     'a group': {
       ...writes,

@@ -36,7 +36,7 @@ import { neededMoves, replicasLeft } from './mover.ts'
 import type { ControllerOptions } from '../options.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { decideSilence } from './silence-decisions.ts'
-import { decideSlots } from './slot-decisions.ts'
+import { decideSlotRelease, decideSlots } from './slot-decisions.ts'
 import { arrive, hasArrived, type Place } from './reassignment.ts'
 import { decideJoin, decideRegistration, type RegistrationDecided } from '../registration.ts'
 import { decideSecurity } from './security-decisions.ts'
@@ -227,6 +227,10 @@ export class Active {
       case 'assign-slots': {
         const { records, ...decided } = decideSlots(request, state)
         return [records, { kind: 'slots-assigned', ...decided }]
+      }
+      case 'release-slots': {
+        const { records, ...decided } = decideSlotRelease(request, state)
+        return [records, { kind: 'slots-released', ...decided }]
       }
       case 'drain-broker': {
         const others = this.#candidates(true).filter(({ nodeId }) => nodeId !== request.nodeId).length

@@ -1,23 +1,34 @@
 /**
- * Assigns a topic's slots to partitions. A slot is a hash bucket of message groups, whose messages must stay in order
- * and therefore in one partition. Each unassigned slot goes to the partition with the fewest slots.
+ * Assigns a topic's slots to partitions, and releases them. A slot is a hash bucket of message groups, whose messages
+ * must stay in order and therefore in one partition. Each unassigned slot goes to the partition with the fewest slots.
  */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { isInternal } from '../../../base/domain/internal-topics.ts'
 import {
+  allSlots,
+  isPinned,
+  settledSlots,
   slotCount,
   slotCounts,
   slotPartition,
   slotPartitionsMax,
   slotsLevel
 } from '../../../base/domain/message-slots.ts'
-import type { AssignSlots, SlotsAssigned } from '../messages.ts'
+import { schedulesLevel } from '../../../base/versions.ts'
+import type { AssignSlots, ReleaseSlots, SlotsAssigned, SlotsReleased } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
 
-export interface SlotsDecided extends Pick<SlotsAssigned, 'errorCode' | 'errorMessage' | 'partitions'> {
+export interface SlotsDecided extends Pick<SlotsAssigned, 'errorCode' | 'errorMessage' | 'partitions' | 'generation'> {
   readonly records: readonly MetadataRecord[]
 }
+export interface ReleaseDecided extends Omit<SlotsReleased, 'kind' | 'correlation'> {
+  readonly records: readonly MetadataRecord[]
+}
+
+const pinnedText = 'a producer of an earlier version or of another library has used these slots, and would keep ' +
+  'writing to the old partitions: stop all such producers, and confirm it (--old-producers-stopped, ' +
+  'oldProducersStopped)'
 
 const rejection = (errorCode: number, errorMessage: string): SlotsDecided => ({
   records: [],
@@ -27,7 +38,7 @@ const rejection = (errorCode: number, errorMessage: string): SlotsDecided => ({
 })
 
 export function decideSlots (
-  { topicId, slots }: Pick<AssignSlots, 'topicId' | 'slots'>,
+  { topicId, slots, namesGeneration = false }: Pick<AssignSlots, 'topicId' | 'slots' | 'namesGeneration'>,
   { featureLevel, topics }: MetadataState
 ): SlotsDecided {
   if (featureLevel < slotsLevel) {
@@ -41,21 +52,59 @@ export function decideSlots (
   if (slots.some(slot => !Number.isInteger(slot) || slot < 0 || slot >= slotCount)) {
     return rejection(ErrorCode.INVALID_REQUEST, `slots are numbers from 0 to ${slotCount - 1}`)
   }
+  const settled = settledSlots(topic)
   const chosen = new Map<number, number>()
   const counts = slotCounts(topic.slots, Math.min(topic.partitions.length, slotPartitionsMax))
   for (const slot of slots) {
-    if (chosen.has(slot) || slotPartition(topic.slots, slot) >= 0) continue
-    const partition = fewest(counts, slot)
-    counts[partition]!++
+    if (chosen.has(slot) || slotPartition(settled, slot) >= 0) continue
+    // During a release, a slot that is asked for keeps its partition: its earlier messages may not have been read.
+    let partition = slotPartition(topic.slots, slot)
+    if (partition < 0) counts[partition = fewest(counts, slot)]!++
     chosen.set(slot, partition)
   }
+  const records: MetadataRecord[] = []
+  const { generation = 0, finished = 0 } = topic.slotRelease ?? {}
+  const isFirst = topic.slots === undefined && chosen.size > 0 && featureLevel >= schedulesLevel
+  if (namesGeneration ? isFirst : topic.slotRelease?.isPinned === false) {
+    records.push({ kind: 'slot-release-changed', id: topicId, generation, finished, isPinned: !namesGeneration })
+  }
+  if (chosen.size > 0) {
+    records.push({ kind: 'slots-taken', id: topicId, slots: [...chosen.keys()], partitions: [...chosen.values()] })
+  }
+  const partitions = (slots.length > 0 ? slots : allSlots())
+    .map(slot => chosen.get(slot) ?? slotPartition(topic.slots, slot))
+  return { records, errorCode: ErrorCode.NONE, errorMessage: null, partitions, generation }
+}
+
+export function decideSlotRelease (
+  { topicId: id, finishes, oldProducersStopped = false }: Omit<ReleaseSlots, 'kind' | 'replyTo' | 'correlation'>,
+  { featureLevel, topics }: MetadataState
+): ReleaseDecided {
+  const refusal = (errorCode: number, errorMessage: string): ReleaseDecided => (
+    { records: [], errorCode, errorMessage, generation: 0, partitions: 0, slots: 0 }
+  )
+  if (featureLevel < schedulesLevel) {
+    const text = `releasing slots needs feature level ${schedulesLevel}, and the cluster is at ${featureLevel}`
+    return refusal(ErrorCode.UNSUPPORTED_VERSION, `${text}: upgrade all brokers`)
+  }
+  const topic = topics.get(id)
+  if (topic === undefined) return refusal(ErrorCode.UNKNOWN_TOPIC_ID, 'there is no such topic')
+  if (topic.slots === undefined) return refusal(ErrorCode.POLICY_VIOLATION, `${topic.name} has no ordered messages`)
+  if (isPinned(topic) && !oldProducersStopped) return refusal(ErrorCode.POLICY_VIOLATION, pinnedText)
+  const { generation: current = 0, finished = 0 } = topic.slotRelease ?? {}
+  if (finishes !== undefined && finishes !== current) {
+    return refusal(ErrorCode.POLICY_VIOLATION, 'another release of these slots has begun meanwhile')
+  }
+  const generation = finishes ?? current + 1
+  const partitions = topic.partitions.length
+  const counts = slotCounts(finishes === undefined ? topic.slots : settledSlots(topic), partitions)
   return {
-    records: chosen.size === 0
-      ? []
-      : [{ kind: 'slots-taken', id: topicId, slots: [...chosen.keys()], partitions: [...chosen.values()] }],
+    records: [{ kind: 'slot-release-changed', id, generation, finished: finishes ?? finished, isPinned: false }],
     errorCode: ErrorCode.NONE,
     errorMessage: null,
-    partitions: slots.map(slot => chosen.get(slot) ?? slotPartition(topic.slots, slot))
+    generation,
+    partitions,
+    slots: counts.reduce((sum, count) => sum + count, 0)
   }
 }
 

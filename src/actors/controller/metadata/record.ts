@@ -107,15 +107,25 @@ export interface BrokerConfigChanged {
   readonly config: Readonly<Record<string, string>>
 }
 
-/**
- * Assigns slots (hash buckets of message groups) to partitions, for as long as the topic exists. Since feature level 6.
- */
+/** Assigns slots (hash buckets of message groups) to partitions, until they are released. Since feature level 6. */
 export interface SlotsTaken {
   readonly kind: 'slots-taken'
   readonly id: TopicId
   readonly slots: readonly number[]
   /** The partition of each slot. */
   readonly partitions: readonly number[]
+}
+
+/**
+ * Begins a release of slots if `generation` has risen, and frees the slots that were not taken since if `finished` has
+ * reached it. Since feature level 13.
+ */
+export interface SlotReleaseChanged {
+  readonly kind: 'slot-release-changed'
+  readonly id: TopicId
+  readonly generation: number
+  readonly finished: number
+  readonly isPinned: boolean
 }
 
 /** Removes the silences of alerts that have these ids, and then adds others. Since feature level 12. */
@@ -151,6 +161,7 @@ export type MetadataRecord =
   BrokerUnregistered |
   BrokerConfigChanged |
   SlotsTaken |
+  SlotReleaseChanged |
   SilencesChanged |
   FeatureFinalized |
   ProducerIdsReserved |

@@ -1,6 +1,6 @@
 /** The snapshot format of the metadata. */
 import type { TopicId } from '../../../base/domain/ids.ts'
-import type { SlotTable } from '../../../base/domain/message-slots.ts'
+import { copySlots, type SlotRelease, type SlotTable } from '../../../base/domain/message-slots.ts'
 import type { Members } from './record.ts'
 import type { Assignment, MetadataTables, TopicState } from './state.ts'
 
@@ -22,7 +22,8 @@ type PackedTopic = readonly [
   config: TopicState['config'],
   configured: boolean,
   partitions: readonly PackedAssignment[],
-  slots?: SlotTable
+  slots?: SlotTable,
+  slotRelease?: SlotRelease
 ]
 /**
  * `held` lists the partitions that may have files on the broker that stores the snapshot. For a partition that is no
@@ -45,14 +46,14 @@ export function unpackState (
 }
 
 /** A topic without slots keeps the older format, so that brokers below the feature level of slots can read it. */
-function packTopic ({ id, name, config, configured, partitions, slots }: TopicState): PackedTopic {
+function packTopic ({ id, name, config, configured, partitions, slots, slotRelease }: TopicState): PackedTopic {
   const packed = [id, name, config, configured, partitions.map(pack)] as const
-  return slots === undefined ? packed : [...packed, slots]
+  if (slots === undefined) return packed
+  return slotRelease === undefined ? [...packed, slots] : [...packed, slots, slotRelease]
 }
 
-function unpackTopic ([id, name, config, configured, partitions, slots]: PackedTopic): TopicState {
-  // Copy the slots, so that they do not keep the snapshot's buffer alive.
-  return { id, name, config, configured, partitions: partitions.map(unpack), slots: slots?.slice() }
+function unpackTopic ([id, name, config, configured, partitions, slots, slotRelease]: PackedTopic): TopicState {
+  return { id, name, config, configured, partitions: partitions.map(unpack), ...copySlots({ slots, slotRelease }) }
 }
 
 function pack ({ initial, departed, replicas, adding, removing, origin, generation }: Assignment): PackedAssignment {

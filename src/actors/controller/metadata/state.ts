@@ -8,7 +8,7 @@ import type { Founder } from '../../../base/address.ts'
 import type { BrokerConfigs } from '../../../base/config/replication-rates.ts'
 import type { Silence } from '../../../base/domain/alert.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
-import { type SlotTable, withSlots } from '../../../base/domain/message-slots.ts'
+import { type SlotRelease, type SlotTable, withSlots } from '../../../base/domain/message-slots.ts'
 import { firstFeatureLevel } from '../../../base/versions.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import { type PackedSecurity, SecurityTables } from '../../../security/tables.ts'
@@ -18,6 +18,7 @@ import type {
   Members,
   MetadataRecord,
   PartitionReassigned,
+  SlotReleaseChanged,
   SlotsTaken,
   TopicCreated
 } from './record.ts'
@@ -55,6 +56,7 @@ export interface TopicState {
    * The partition of each slot (a hash bucket of message groups). Undefined until the topic's first slot is assigned.
    */
   slots?: SlotTable | undefined
+  slotRelease?: SlotRelease | undefined
 }
 
 export interface BrokerState extends BrokerRegistration {
@@ -298,6 +300,8 @@ export class MetadataState {
         return this.#reassign(record)
       case 'slots-taken':
         return this.#takeSlots(record)
+      case 'slot-release-changed':
+        return this.#changeSlotRelease(record)
       case 'broker-registered':
         return this.#register(record)
       case 'broker-fenced':
@@ -401,6 +405,20 @@ export class MetadataState {
     const topic = this.topics.get(id)
     if (topic === undefined) return {}
     topic.slots = withSlots(topic.slots, slots, partitions)
+    const { slotRelease: release } = topic
+    if (release?.kept !== undefined) {
+      topic.slotRelease = { ...release, kept: withSlots(release.kept, slots, partitions) }
+    }
+    return { topic, partitions: [] }
+  }
+
+  #changeSlotRelease ({ id, generation, finished, isPinned }: SlotReleaseChanged): Change {
+    const topic = this.topics.get(id)
+    if (topic === undefined) return {}
+    const before = topic.slotRelease
+    const kept = generation > (before?.generation ?? 0) ? withSlots(undefined, [], []) : before?.kept
+    if (finished === generation) topic.slots = kept ?? topic.slots
+    topic.slotRelease = { generation, finished, isPinned, ...finished < generation && { kept } }
     return { topic, partitions: [] }
   }
 

@@ -75,6 +75,10 @@ export const topicRoutes = [
     return { executed: !dryRun, changes }
   }),
 
+  route(schemas.releaseSlots, async ({ client }, { params, body }) => {
+    return await client.admin().releaseSlots(params.topic, body)
+  }),
+
   route(schemas.placeMessageGroup, async (door, { params: { topic, messageGroup } }) => {
     await topicOf(door, topic)
     return (await placedGroups(door.cluster, topic, [messageGroup]))[0]!

@@ -148,6 +148,25 @@ export const truncateTopic = endpoint({
   })
 })
 
+export const releaseSlots = endpoint({
+  method: 'POST',
+  path: '/topics/:topic/release-slots',
+  summary: 'Free the ordering slots of a topic that all groups have read',
+  right: 'Alter and Read on the topic, Delete for its messages; Describe on the cluster and on all groups',
+  params: ofTopic,
+  body: v.strictObject({
+    deleteMessages: doc(v.optional(v.boolean()), 'Delete the messages, which a later group would read out of order.'),
+    oldProducersStopped: doc(
+      v.optional(v.boolean()),
+      'Confirm that no ordered producer of an earlier version or another library is running.'
+    )
+  }),
+  response: v.object({
+    freed: v.number(),
+    kept: doc(v.number(), 'The slots that keep their partitions, because producers used them during the release.')
+  })
+})
+
 export const placeMessageGroup = endpoint({
   method: 'GET',
   path: '/topics/:topic/message-groups/:messageGroup',

@@ -1,11 +1,18 @@
 /**
- * The APIs for ordered messages. Each message group hashes to a slot, and each slot is permanently assigned to a
- * partition. OrderedSlots returns these assignments, and OrderedProduce lets the broker route each group's batch.
+ * The APIs for ordered messages. Each message group hashes to a slot, and each slot is assigned to a partition.
+ * OrderedSlots returns these assignments, and OrderedProduce lets the broker route each group's batch.
  */
 import type { SlotsAssigned, TopicImage } from '../../../actors/controller/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { isInternal } from '../../../base/domain/internal-topics.ts'
-import { slotCount, slotOf, slotPartition } from '../../../base/domain/message-slots.ts'
+import {
+  allSlots,
+  isPinned,
+  settledSlots,
+  slotCount,
+  slotOf,
+  slotPartition
+} from '../../../base/domain/message-slots.ts'
 import { metrics } from '../../../base/metrics/metrics.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { orderedProduce } from '../../../protocol/apis/ordered-produce.ts'
@@ -19,14 +26,27 @@ import { askSeveral } from './ask-several.ts'
 import { handleProduce } from './produce.ts'
 
 const deadlineMs = 15_000
-const allSlots = Array.from({ length: slotCount }, (_, slot) => slot)
+/** The generation in the request of a client that names none in its batches. */
+const noGeneration = -1
 
-const partitionsOf = ({ slots: table }: TopicImage, slots: readonly number[]): number[] =>
-  slots.map(slot => slotPartition(table, slot))
+/**
+ * Whether this thread's metadata may be told to a client, however old it is. Either the slots are pinned, or the client
+ * learns their generation, which the partitions check.
+ */
+const mayTell = (topic: TopicImage, generationMin: number): boolean =>
+  generationMin < 0
+    ? topic.slots === undefined || isPinned(topic)
+    : (topic.slotRelease?.generation ?? 0) >= generationMin
+
+/** Returns -1 for each slot that the controller must be asked for. */
+function partitionsOf (topic: TopicImage, slots: readonly number[], generationMin = noGeneration): number[] {
+  const table = mayTell(topic, generationMin) ? settledSlots(topic) : undefined
+  return slots.map(slot => slotPartition(table, slot))
+}
 
 export function handleOrderedSlots (
   exchange: Exchange,
-  { name, topicId, slots }: RequestOf<typeof orderedSlots>,
+  { name, topicId, slots, generationMin }: RequestOf<typeof orderedSlots>,
   context: RequestContext
 ): boolean {
   const topic = context.metadata.find(name, topicId)
@@ -34,17 +54,20 @@ export function handleOrderedSlots (
   else if (slots.length > slotCount || slots.some(slot => slot < 0 || slot >= slotCount)) {
     exchange.respond({ errorCode: ErrorCode.INVALID_REQUEST })
   } else {
-    const partitions = partitionsOf(topic, slots.length === 0 ? allSlots : slots)
-    // A slot never changes its partition, so an assignment in this thread's metadata is correct however old it is.
-    if (slots.length === 0 || !partitions.includes(-1)) exchange.respond({ errorCode: ErrorCode.NONE, partitions })
-    else {
+    const partitions = slots.length === 0
+      ? allSlots().map(slot => slotPartition(topic.slots, slot))
+      : partitionsOf(topic, slots, generationMin)
+    if (slots.length === 0 ? mayTell(topic, generationMin) : !partitions.includes(-1)) {
+      exchange.respond({ errorCode: ErrorCode.NONE, partitions, generation: topic.slotRelease?.generation ?? 0 })
+    } else {
       askController<SlotsAssigned, object>(
         exchange,
         context,
-        { kind: 'assign-slots', topicId: topic.id, slots },
+        { kind: 'assign-slots', topicId: topic.id, slots, namesGeneration: generationMin >= 0 },
         deadlineMs,
         (errorCode, errorMessage) => counted({ errorCode, errorMessage, partitions: [] }, context),
-        ({ errorCode, errorMessage, partitions }) => counted({ errorCode, errorMessage, partitions }, context)
+        ({ errorCode, errorMessage, partitions, generation = 0 }) =>
+          counted({ errorCode, errorMessage, partitions, generation }, context)
       )
     }
   }

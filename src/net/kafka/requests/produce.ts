@@ -9,6 +9,7 @@ import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { delayedProduce } from '../../../protocol/apis/delayed-produce.ts'
 import type { halfPrepare } from '../../../protocol/apis/half-prepare.ts'
 import type { produce } from '../../../protocol/apis/produce.ts'
+import { isRoutedBefore } from '../../../base/domain/slot-generation.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { CreditWanted } from '../../../runtime/credit.ts'
 import { noPartition, openPartition } from '../../gateway/metadata-cache.ts'
@@ -215,6 +216,16 @@ class ProduceRequest implements Requester {
           if (problem !== AppendProblem.none) describeProblem(problem, none, result)
         } else {
           this.#open++
+          const finished = image!.slotRelease?.finished ?? 0
+          // A replica that was built after retention had removed the fence must write it again.
+          if (finished > 0 && isRoutedBefore(records, finished)) {
+            this.#context.gateway.call(
+              target.actor,
+              { kind: 'fence-slots', generation: finished },
+              deadlineMs,
+              () => {}
+            )
+          }
           const stored = compression === undefined
             ? records
             : this.#context.options.compress?.(records, compression) ?? records

@@ -1,5 +1,6 @@
 /** The rules for the APIs that write and read the records of partitions. */
 import { Operation } from '../../../base/domain/acl.ts'
+import { ReleaseStep } from '../../../protocol/apis/ordered-release.ts'
 import { audited, changeOf } from './changes.ts'
 import {
   cluster,
@@ -16,7 +17,7 @@ import {
 import { deniedTopic, deniedTopics, eachTopic } from './partition-rows.ts'
 import { branch, chain, each, type Request, type Rule, type Rules, whole } from './rule.ts'
 
-const { Read, Write, Delete, Describe, ClusterAction } = Operation
+const { Read, Write, Delete, Alter, Describe, ClusterAction } = Operation
 
 const reads = needs(Read, topic)
 const writes = needs(Write, topic)
@@ -73,7 +74,7 @@ type RecordApi =
   'describeProducers' |
   `delayed${'Produce' | 'Query' | 'Cancel' | 'Reschedule' | 'Release' | 'List'}` |
   `half${'Prepare' | 'Commit' | 'Rollback' | 'Check' | 'State'}` |
-  `ordered${'Produce' | 'Slots'}`
+  `ordered${'Produce' | 'Slots' | 'Release'}`
 
 export const recordRules: Rules<RecordApi> = {
   produce: chain(
@@ -122,5 +123,13 @@ export const recordRules: Rules<RecordApi> = {
     ({ name, topicId, groups }, denial) => deniedTopic({ name, topicId, partitions: groups.map(() => -1) }, denial)
   ),
   // A request for the whole table assigns no slots.
-  orderedSlots: whole(depending(({ slots }) => slots.length === 0 ? describes : writes), denial => denial)
+  orderedSlots: whole(depending(({ slots }) => slots.length === 0 ? describes : writes), denial => denial),
+  // The client must check every consumer group, and only Describe on the cluster lists them all.
+  orderedRelease: chain(
+    whole(needs(Alter, topic), denial => denial),
+    whole(needs(Describe, cluster), denial => denial),
+    audited(({ name, topicId, step }, { metadata }) =>
+      step === ReleaseStep.finish ? [changeOf(topic, metadata.find(name, topicId)?.name ?? name)] : []
+    )
+  )
 }

@@ -1,0 +1,45 @@
+/**
+ * Serves {@link FenceSlots}. The leader keeps no waiting requests: until the fence is committed it responds with a
+ * retriable error.
+ */
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { RowState } from '../../pending/rows.ts'
+import { slotFenceBatch } from '../../record/control-record.ts'
+import type { Replica } from '../../replica/replica.ts'
+import type { Outbox } from '../../runtime/actor.ts'
+import type { Pending } from '../pending/pending.ts'
+import { type FenceSlots, rejection, type SlotsFenced } from './messages.ts'
+import type { PartitionState } from './partition-state.ts'
+import type { Reads } from './reads.ts'
+
+export interface FencingParts {
+  readonly replica: Replica
+  readonly state: PartitionState
+  readonly reads: Reads
+  readonly pending: Pending
+}
+
+/** @param writeProblem  the error code that explains why this replica cannot write, or 0 */
+export function fenceSlots (request: FenceSlots, writeProblem: number, parts: FencingParts, out: Outbox): void {
+  const { replica, state, reads, pending: { store } } = parts
+  const { generation, replyTo, correlation } = request
+  if (writeProblem !== ErrorCode.NONE) return out.tell(replyTo, rejection(request, writeProblem))
+  const isCommitted = (): boolean => state.slotFence?.isCommitted(reads.end) ?? true
+  if (generation > (state.slotFence?.generation ?? 0) && isCommitted()) {
+    state.fence(replica.append(slotFenceBatch(generation), out) - 1, generation)
+  }
+  // The count of pending messages must include all that were put before the fence.
+  const isCounted = state.pendingFrom === undefined || (store !== undefined && store.end >= reads.end)
+  if (!isCommitted() || !isCounted || !replica.established) {
+    return out.tell(replyTo, rejection(request, ErrorCode.OFFSET_NOT_AVAILABLE))
+  }
+  out.tell<SlotsFenced>(replyTo, {
+    kind: 'slots-fenced',
+    correlation,
+    errorCode: ErrorCode.NONE,
+    startOffset: replica.log.logStartOffset,
+    endOffset: reads.visibleEnd,
+    pending: store === undefined ? 0 : store.rows.count - store.rows.countIn(RowState.schedule),
+    hasOpenTransaction: (state.transactions?.lastStableOffset(reads.end) ?? Infinity) < reads.end
+  })
+}

@@ -1,0 +1,168 @@
+/**
+ * Frees the slots of a topic, so that added partitions get their share of the message groups.
+ *
+ * A group may change its partition only if no consumer can meet one of its earlier messages after a later one. So the
+ * partitions first reject producers that still route by the old table. Then no message may be waiting, every consumer
+ * group must have read to the end, and the messages must be gone, or a consumer group that starts later would read the
+ * old and the new partition side by side. Whichever step fails, all slots keep their partitions.
+ */
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import { schedulesLevel } from '../../base/versions.ts'
+import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { orderedRelease, ReleaseStep } from '../../protocol/apis/ordered-release.ts'
+import { GroupAdmin } from '../admin/group-admin.ts'
+import { ageOfNext, positionsOf } from '../admin/group-lag.ts'
+import { checkDeletable, deleteBelow } from '../admin/topic-admin.ts'
+import type { TopicInfo } from '../cluster/cluster.ts'
+import type { Connection } from '../cluster/connection.ts'
+import { requestExtension } from '../cluster/extension-apis.ts'
+import type { TopicRouter } from '../cluster/topic-router.ts'
+import { retrying } from '../deadlines.ts'
+import { BrokerError, checkTopic } from '../errors/broker-error.ts'
+
+/** Options of `admin.releaseSlots`. */
+export interface ReleaseSlotsOptions {
+  /** Deletes the messages, which all consumer groups have read. Without it, the topic must have no messages. */
+  readonly deleteMessages?: boolean | undefined
+  /**
+   * States that no ordered producer of an earlier version, or of another library, is still running. These keep their
+   * slots for ever, and brokers cannot stop them. It is needed once after such a producer has used the topic.
+   */
+  readonly oldProducersStopped?: boolean | undefined
+}
+
+/** The result of `admin.releaseSlots`. */
+export interface ReleasedSlots {
+  /** The number of slots that were freed. */
+  readonly freed: number
+  /** The number of slots that keep their partitions, because producers used them during the release. */
+  readonly kept: number
+}
+
+type Step = Omit<RequestToWrite<typeof orderedRelease>, 'name' | 'topicId'>
+type Response = ResponseToRead<typeof orderedRelease>
+
+const feature = { name: 'release of slots', level: schedulesLevel }
+const requestsAtOnce = 20
+
+export async function releaseSlots (
+  router: TopicRouter,
+  name: string,
+  options: ReleaseSlotsOptions
+): Promise<ReleasedSlots> {
+  return await new SlotRelease(router, await router.find(name, false), options).run()
+}
+
+class SlotRelease {
+  readonly #router: TopicRouter
+  readonly #topic: TopicInfo
+  readonly #options: ReleaseSlotsOptions
+
+  constructor (router: TopicRouter, topic: TopicInfo, options: ReleaseSlotsOptions) {
+    this.#router = router
+    this.#topic = topic
+    this.#options = options
+  }
+
+  async run (): Promise<ReleasedSlots> {
+    const { name } = this.#topic
+    const oldProducersStopped = this.#options.oldProducersStopped === true
+    // A first check without a fence spares the producers a release that is bound to fail.
+    await this.#check(0, this.#topic.partitions.length)
+    const { generation, partitions, slots } = await this.#askController({
+      step: ReleaseStep.begin,
+      oldProducersStopped
+    })
+    const { ends, groups } = await this.#check(generation, partitions)
+    if (ends.size > 0) {
+      await deleteBelow(this.#router.cluster, name, ends)
+      const late = (await this.#readers()).keys().find(group => !groups.has(group))
+      if (late !== undefined) throw this.#refusal(`group ${late} has just begun to read it; try again`)
+    }
+    const { slots: kept } = await this.#askController({ step: ReleaseStep.finish, generation })
+    return { freed: Math.max(0, slots - kept), kept }
+  }
+
+  /** Fences the partitions. Returns the end offsets of those with messages, and the groups that have read them. */
+  async #check (generation: number, count: number): Promise<{ ends: Map<number, number>, groups: Set<string> }> {
+    const logs = await this.#fence(generation, count)
+    const readers = await this.#readers()
+    const topic = await this.#router.find(this.#topic.name, false)
+    const hasMessages = async (partition: number, from: number, end: number): Promise<boolean> =>
+      await ageOfNext(this.#router.cluster, topic, partition, from, end, 0) !== undefined
+    const ends = new Map<number, number>()
+    for (const [partition, { startOffset, endOffset, pending, hasOpenTransaction }] of logs.entries()) {
+      if (pending > 0) {
+        throw this.#refusal(`partition ${partition} has ${pending} delayed or half messages; wait, or cancel them`)
+      }
+      if (hasOpenTransaction) throw this.#refusal(`partition ${partition} has an open transaction; wait for its end`)
+      if (!await hasMessages(partition, startOffset, endOffset)) continue
+      ends.set(partition, endOffset)
+      if (readers.size === 0) throw this.#refusal('no consumer group has read its messages')
+      for (const [group, offsets] of readers) {
+        if (!await hasMessages(partition, Math.max(startOffset, offsets.get(partition) ?? 0), endOffset)) continue
+        throw this.#refusal(`group ${group} has not committed all of partition ${partition}; wait, or delete the group`)
+      }
+    }
+    if (ends.size > 0) await this.#checkDeletion()
+    return { ends, groups: new Set(readers.keys()) }
+  }
+
+  async #checkDeletion (): Promise<void> {
+    await checkDeletable(this.#router.cluster, this.#topic.name)
+    if (this.#options.deleteMessages === true) return
+    throw this.#refusal(
+      'a group that starts later would read its messages out of order with newer ones; ' +
+        'let the release delete them (--delete-messages, deleteMessages), or wait for their retention to end'
+    )
+  }
+
+  async #fence (generation: number, count: number): Promise<Response[]> {
+    const left = Array.from({ length: count }, (_, partition) => partition)
+    const logs: Response[] = []
+    const fence = async (partition: number): Promise<Response> =>
+      await this.#router.requestLeader(
+        this.#topic.name,
+        partition,
+        true,
+        async connection => await this.#request(connection, { step: ReleaseStep.fence, generation, partition })
+      )
+    while (left.length > 0) logs.push(...await Promise.all(left.splice(0, requestsAtOnce).map(fence)))
+    return logs
+  }
+
+  /** Returns the committed offsets by partition of each group that has one in the topic, or a member that reads it. */
+  async #readers (): Promise<Map<string, Map<number, number | null>>> {
+    const admin = new GroupAdmin(this.#router.cluster)
+    const readers = new Map<string, Map<number, number | null>>()
+    for (const { id, state } of await admin.list()) {
+      const group = state === 'Empty' ? undefined : await admin.find(id)
+      const positions = positionsOf({ members: group?.members }, await admin.offsets(id))
+        .filter(({ topic }) => topic === this.#topic.name)
+      if (positions.length === 0) continue
+      readers.set(id, new Map(positions.map(({ partition, committed }) => [partition, committed])))
+    }
+    return readers
+  }
+
+  /** Both steps may be repeated: a second `begin` only starts another generation. */
+  async #askController (step: Step): Promise<Response> {
+    const { cluster } = this.#router
+    return await retrying(
+      cluster.timeoutMs,
+      async inTime => await inTime(this.#request(await inTime(cluster.any()), step))
+    )
+  }
+
+  async #request (connection: Connection, step: Step): Promise<Response> {
+    const { name, id } = this.#topic
+    const request = { topicId: id.replaceAll('-', ''), ...step }
+    const response = await requestExtension(connection, orderedRelease, request, feature)
+    checkTopic(name, response.errorCode, response.errorMessage, 'Alter', this.#router.cluster.username)
+    return response
+  }
+
+  #refusal (reason: string): BrokerError {
+    return new BrokerError(ErrorCode.POLICY_VIOLATION, `the slots of ${this.#topic.name} were not released: ${reason}`)
+  }
+}

@@ -1,0 +1,45 @@
+/**
+ * The steps that free the slots of a topic, so that they are assigned anew. Between the second and the last, the client
+ * checks that every group has read the earlier messages, and deletes them.
+ *
+ * 1. `begin` starts a new generation of the slot table. Slots that producers ask for from now on keep their partitions.
+ * 2. `fence`, sent to each partition's leader, makes the partition reject batches that were routed by an earlier
+ *    generation, and reports what it holds. Generation 0 only reports.
+ * 3. `finish` frees the slots that no producer has asked for since `begin`.
+ */
+import { defineApi } from '../api.ts'
+import { partitionError, topicName } from '../pending-message.ts'
+import { bool, int32, int64, int8 } from '../schema.ts'
+
+export const ReleaseStep = { begin: 0, fence: 1, finish: 2 } as const
+
+export const orderedRelease = defineApi({
+  key: 10048,
+  name: 'orderedRelease',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    ...topicName,
+    /** 0 for `begin`, 1 for `fence` and 2 for `finish`. */
+    step: int8(),
+    /** For `fence` and `finish`: the generation that `begin` returned. */
+    generation: int32().or(0),
+    /** For `fence`. */
+    partition: int32().or(0),
+    /** For `begin`: the operator states that no producer is running whose batches name no generation. */
+    oldProducersStopped: bool().or(false)
+  },
+  response: {
+    throttleTimeMs: int32().or(0),
+    ...partitionError,
+    /** From `begin` and `finish`: the generation, and the numbers of partitions and of assigned slots. */
+    generation: int32().or(0),
+    partitions: int32().or(0),
+    slots: int32().or(0),
+    /** From `fence`: the offsets between which the partition has messages, and what may still become visible. */
+    startOffset: int64().or(-1),
+    endOffset: int64().or(-1),
+    pending: int64().or(0),
+    hasOpenTransaction: bool().or(false)
+  }
+})
