@@ -9,8 +9,10 @@ import { fillDisks } from './full-disks.ts'
 import { killLeaders } from './kills.ts'
 import { killAmongFlows } from '../flows/kills.ts'
 import { killAmongWorkers } from '../jobs/kills.ts'
+import { shareAmongTenants } from '../jobs/tenants.ts'
 import { killLeadersOfGroups } from '../ordered/kills.ts'
 import { killAmongSchedules } from '../schedules/kills.ts'
+import { releaseAmongProducers } from '../ordered/releases.ts'
 import { Stage } from './stage.ts'
 
 export interface DelayedCase {
@@ -67,6 +69,19 @@ export const delayedCases: Readonly<Record<string, DelayedCase>> = {
     needs: 'three brokers',
     follows: 'jobs-kills',
     show: killAmongFlows
+  },
+  'jobs-tenants': {
+    about:
+      'kill -9 of the job leader while a tenant with ten quick jobs competes with one that has very many slow ones',
+    needs: 'three brokers',
+    follows: 'jobs-kills',
+    show: shareAmongTenants
+  },
+  'ordered-releases': {
+    about: 'kill -9 of any broker while the slots of ordered messages are released',
+    needs: 'three brokers',
+    follows: 'ordered-kills',
+    show: releaseAmongProducers
   },
   'ordered-kills': {
     about: 'kill -9 of leaders while ordered messages are sent',
