@@ -2,19 +2,33 @@
  * Stores jobs in MySQL or MariaDB, for programs on any machine.
  *
  * `sort_key` orders the jobs within a state. It is the priority of a ready job, the deadline of a delayed or reserved
- * job, and 0 for a buried job, so one index serves claims, sweeps and peeks. Claims depend on that index: a locking
- * read that has to sort locks all ready jobs, and other workers then find none.
+ * job, the end of the delay of a blocked job, and 0 for a buried job, so one index serves claims, sweeps and peeks.
+ * Claims depend on that index: a locking read that has to sort locks all ready jobs, and other workers then find none.
  */
 import type { Duration } from '../client/arguments.ts'
-import { invalidArgument, RingMQError } from '../client/errors/error.ts'
+import { invalidArgument } from '../client/errors/error.ts'
 import { checkedCount, checkedTimeout, checkOptions } from './arguments.ts'
 import { CallRounds } from './call-rounds.ts'
 import { parsedUrl } from './connection-problems.ts'
+import { heldBy, moveStatement } from './mysql-moves.ts'
 import type { Row, Session, Value } from './mysql-connection.ts'
 import { MySQLDatabase } from './mysql-database.ts'
+import { MySQLFlows } from './mysql-flows.ts'
+import { MySQLPuts } from './mysql-puts.ts'
+import { MySQLResults } from './mysql-results.ts'
+import { MySQLSchedules } from './mysql-schedules.ts'
+import { MySQLStatuses } from './mysql-statuses.ts'
 import { MySQLTables, now } from './mysql-tables.ts'
+import type {
+  ChildFailurePolicy,
+  NewFlowJob,
+  NewSchedule,
+  SeenSchedule,
+  StoredChild,
+  StoredStatus
+} from './storage-features.ts'
 import {
-  isPostponed,
+  expiredText,
   type JobCounts,
   type JobKey,
   type JobState,
@@ -47,37 +61,37 @@ const claimTriesMax = 5
 /** A clock that is set back by less than this is not detected, so jobs may be late by up to this much. */
 const clockStepMs = 10_000
 const clampJobsMax = 10_000
-/** Limits the total size of the jobs in one statement, in which each byte takes two characters. */
-const statementBytesMax = 2 ** 20
-/** The size of a job without its body and its topic. */
-const rowBytes = 300
-/**
- * Larger bodies are stored in two parts, because MariaDB's default packet limit cannot hold 16 MiB plus a statement.
- */
-const bodyPartBytesMax = 8 * 2 ** 20
-/** Every server accepts a packet with a body of this size. */
-const smallBodyBytesMax = 64 * 2 ** 10
-/** The bytes that the packet of a large body needs in addition to the body. */
-const packetOverheadBytes = 2048
+const expiredHex = `X'${Buffer.from(expiredText).toString('hex')}'`
 /** The maximum number of `put` calls that share a transaction. */
 const putCallsMax = 10_000
+/** The maximum number of `status` calls that share their queries. */
+const statusCallsMax = 1000
 
-/** A call of `put` that shares its transaction with others. */
-interface Put {
-  readonly jobs: readonly NewJob[]
-  readonly resolve: (ids: number[]) => void
-  readonly reject: (error: unknown) => void
+/** The database's clock, the clock that it last recorded, and the first deadline of each kind, or Infinity. */
+interface Times {
+  readonly now: number
+  readonly clock: number
+  readonly next: number
+  readonly nextTick: number
+  readonly nextExpiry: number
 }
 
-/** Stores jobs in MySQL 8 or MariaDB 10.6, or later, for programs on any machine. It needs the package `mysql2`. */
+/**
+ * Stores jobs in MySQL 8 or MariaDB 10.6, or later, for programs on any machine. It needs the package `mysql2`. It has
+ * results, flows and schedules, but no keys or limits.
+ */
 export class MySQLStorage implements JobStorage {
   readonly isShared = true
   readonly #database: MySQLDatabase
   readonly #tables: MySQLTables
   readonly #jobs: string
   readonly #about: string
-  readonly #rounds: CallRounds<'put' | 'change' | 'read' | 'alone'>
-  readonly #puts: Put[] = []
+  readonly #rounds: CallRounds<'put' | 'change' | 'read' | 'status' | 'alone'>
+  readonly #puts: MySQLPuts
+  readonly #results: MySQLResults
+  readonly #flows: MySQLFlows
+  readonly #statuses: MySQLStatuses
+  readonly #schedules: MySQLSchedules
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: MySQLStorageOptions) {
@@ -102,8 +116,13 @@ export class MySQLStorage implements JobStorage {
     this.#tables = new MySQLTables(this.#database, prefix)
     this.#jobs = this.#tables.jobs
     this.#about = this.#tables.about
+    this.#puts = new MySQLPuts(this.#database, this.#tables)
+    this.#results = new MySQLResults(this.#database, this.#tables)
+    this.#flows = new MySQLFlows(this.#database, this.#tables, this.#puts, this.#results)
+    this.#statuses = new MySQLStatuses(this.#database, this.#tables)
+    this.#schedules = new MySQLSchedules(this.#database, this.#tables, this.#puts)
     this.#rounds = new CallRounds(
-      { put: putCallsMax, change: connectionLimit, read: connectionLimit, alone: 1 },
+      { put: putCallsMax, change: connectionLimit, read: connectionLimit, status: statusCallsMax, alone: 1 },
       timeoutMs
     )
   }
@@ -123,14 +142,15 @@ export class MySQLStorage implements JobStorage {
   }
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
-    if (!this.#tables.has('unique_id') && jobs.some(isUnique)) {
-      await this.#rounds.run('alone', async () => await this.#tables.add('unique_id'))
+    const tables = this.#tables
+    const needsUpgrade = !tables.isUpgraded && jobs.some(({ keepMs }) => keepMs !== undefined)
+    if (!needsUpgrade && (tables.has('unique_id') || jobs.every(({ uniqueId }) => uniqueId === undefined))) {
+      return await this.#rounds.run('put', async () => await this.#puts.put(jobs))
     }
-    return await this.#rounds.run('put', async () =>
-      await new Promise((resolve, reject) => {
-        // The round starts all its puts synchronously, so the microtask sees all of them.
-        if (this.#puts.push({ jobs, resolve, reject }) === 1) queueMicrotask(() => this.#putAll(this.#puts.splice(0)))
-      }))
+    return await this.#rounds.run('alone', async () => {
+      await (needsUpgrade ? tables.upgrade() : tables.add('unique_id'))
+      return await this.#puts.put(jobs)
+    })
   }
 
   async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
@@ -149,45 +169,29 @@ export class MySQLStorage implements JobStorage {
   }
 
   async finish ({ id }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
-    const isHeld = token === undefined
-      ? "state <> 'reserved'"
-      : `state = 'reserved' AND token = ? AND sort_key > ${now}`
-    const holder = token === undefined ? [id] : [id, Buffer.from(token)]
+    const tables = this.#tables
     return await this.#rounds.run('change', async () => {
-      if (outcome.to === 'deleted') {
-        return (await this.#database.run(`DELETE FROM ${this.#jobs} WHERE id = ? AND ${isHeld}`, holder))
-          .affectedRows === 1
-      }
-      const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
-      const priority = outcome.priority ?? null
-      const [state, key, ...keys] = outcome.to === 'buried'
-        ? ['buried', '0']
-        : delayMs > 0
-        ? ['delayed', `${now} + ?`, delayMs]
-        : ['ready', 'COALESCE(?, priority)', priority]
-      // MySQL assigns columns from left to right, so those that depend on the old state must come before `state`.
-      const { affectedRows } = await this.#database.run(
-        `
-        UPDATE ${this.#jobs} SET ${this.#setCrashes("IF(state = 'buried', 0, crashes)")}
-          attempts = IF(state = 'buried', 0, attempts - ?), state = '${state}', sort_key = ${key},
-          priority = COALESCE(?, priority), wait_ms = ?, token = NULL
-        WHERE id = ? AND ${isHeld}
-      `,
-        [Number(isPostponed(token, outcome)), ...keys, priority, delayMs, ...holder]
-      )
-      return affectedRows === 1
+      // A plain job takes one statement. Without the column, all jobs are plain until another program has upgraded.
+      const hasKinds = tables.has('kind')
+      const isPlain = hasKinds ? 'kind IS NULL' : `(SELECT version FROM ${this.#about}) = 1`
+      const [isHeld, holder] = heldBy(token)
+      const move = moveStatement(tables, id, token, outcome, [`${isHeld} AND ${isPlain}`, holder])
+      if ((await this.#database.run(...move)).affectedRows === 1) return true
+      return await tables.checkUpgraded() && await this.#flows.finish(id, token, outcome)
     }, id)
   }
 
-  async extend ({ id }: JobKey, token: string): Promise<boolean> {
-    return await this.#rounds.run('change', async () =>
-      (await this.#database.run(
-        `
-      UPDATE ${this.#jobs} SET sort_key = ${now} + ttr_ms
-      WHERE id = ? AND state = 'reserved' AND token = ? AND sort_key > ${now}
-    `,
-        [id, Buffer.from(token)]
-      )).affectedRows === 1, id)
+  async extend ({ id }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
+    const [isHeld, holder] = heldBy(token)
+    const [setProgress, values] = progress !== undefined && this.#tables.has('kind')
+      ? ['progress = ?,', [progress]]
+      : ['', []]
+    const sql = `UPDATE ${this.#jobs} SET ${setProgress} sort_key = ${now} + ttr_ms WHERE id = ? AND ${isHeld}`
+    return await this.#rounds.run(
+      'change',
+      async () => (await this.#database.run(sql, [...values, id, ...holder])).affectedRows === 1,
+      id
+    )
   }
 
   async sweep (topics: readonly string[]): Promise<number> {
@@ -199,11 +203,12 @@ export class MySQLStorage implements JobStorage {
         await this.#setClock(times)
         times = await this.#times(names)
       }
-      if (times.next <= times.now) {
-        await this.#makeReady(names)
-        times = await this.#times(names)
-      }
-      return Math.max(0, times.next - times.now)
+      if (times.nextExpiry <= times.now) await this.#results.removeExpired()
+      if (Math.min(times.next, times.nextTick) > times.now) return Math.min(times.next, times.nextTick) - times.now
+      if (times.next <= times.now) await this.#makeReady(names)
+      const tickPauseMs = times.nextTick <= times.now ? await this.#schedules.tick(names) : 0
+      times = await this.#times(names)
+      return Math.max(0, Math.min(times.next - times.now, Math.max(times.nextTick - times.now, tickPauseMs)))
     })
   }
 
@@ -220,108 +225,48 @@ export class MySQLStorage implements JobStorage {
 
   async counts (topic?: string): Promise<Map<string, JobCounts>> {
     const [where, values] = topic === undefined ? ['', []] : ['WHERE topic = ?', [Buffer.from(topic)]]
-    const rows = await this.#rounds.run('read', async () =>
-      await this.#database.rows(
-        `
-      SELECT topic, state, COUNT(*) AS jobs FROM ${this.#jobs} ${where} GROUP BY topic, state
-    `,
+    return await this.#rounds.run('read', async () => {
+      const rows = await this.#database.rows(
+        `SELECT topic, state, COUNT(*) AS jobs FROM ${this.#jobs} ${where} GROUP BY topic, state`,
         values
-      ))
-    const counts = new Map<string, Record<JobState, number>>()
-    for (const { topic, state, jobs } of rows) {
-      const name = String(topic)
-      if (!counts.has(name)) counts.set(name, { delayed: 0, ready: 0, reserved: 0, buried: 0 })
-      counts.get(name)![state as JobState] = Number(jobs)
-    }
-    return counts
-  }
-
-  /** Returns an assignment for the start of a `SET` clause, or '' while the table lacks the column. */
-  #setCrashes (value: string): string {
-    return this.#tables.has('crashes') ? `crashes = ${value},` : ''
-  }
-
-  /** Stores puts in one transaction. After a permanent error, it bisects them until the put at fault fails alone. */
-  async #putAll (puts: readonly Put[]): Promise<void> {
-    try {
-      const ids = await this.#insert(puts.flatMap(({ jobs }) => jobs))
-      let given = 0
-      for (const { jobs, resolve } of puts) resolve(ids.slice(given, given += jobs.length))
-    } catch (error) {
-      if (puts.length > 1 && (error as RingMQError).code === 'STORAGE_FAILED') {
-        await this.#putAll(puts.slice(0, puts.length >> 1))
-        await this.#putAll(puts.slice(puts.length >> 1))
-      } else {
-        for (const { reject } of puts) reject(error)
+      )
+      const counts = new Map<string, Record<JobState, number> & { blocked?: number, failed?: number }>()
+      for (const { topic, state, jobs } of rows) {
+        const name = String(topic)
+        if (!counts.has(name)) counts.set(name, { delayed: 0, ready: 0, reserved: 0, buried: 0 })
+        counts.get(name)![state as JobState | 'blocked'] = Number(jobs)
       }
-    }
-  }
-
-  async #insert (jobs: readonly NewJob[]): Promise<number[]> {
-    if (jobs.length === 1 && !isUnique(jobs[0]!) && jobs[0]!.body.length <= smallBodyBytesMax) {
-      return [(await this.#database.run(...this.#insertion(jobs))).insertId]
-    }
-    return await this.#database.transact(async session => {
-      // The ids of one statement are `step` apart, which is more than 1 if several servers accept writes.
-      const [row] = await session.rows('SELECT @@auto_increment_increment AS step, @@max_allowed_packet AS packet')
-      const packetBytesMax = Number(row!['packet'])
-      checkBodies(jobs, packetBytesMax)
-      const bytesMax = Math.min(statementBytesMax, packetBytesMax / 4)
-      const ids: number[] = []
-      for (const group of statementsOf(jobs, bytesMax)) {
-        const [{ topic, body, uniqueId }] = group as [NewJob]
-        if (uniqueId !== undefined) {
-          const [known] = await session.rows(
-            `SELECT id FROM ${this.#jobs} WHERE topic = ? AND unique_id = ? FOR UPDATE`,
-            [Buffer.from(topic), Buffer.from(uniqueId)]
-          )
-          if (known !== undefined) {
-            ids.push(Number(known['id']))
-            continue
-          }
-        }
-        const { insertId } = await (body.length > bytesMax
-          ? session.runLarge(...this.#insertion(group))
-          : session.run(...this.#insertion(group)))
-        if (body.length > bodyPartBytesMax) {
-          await session.runLarge(`UPDATE ${this.#jobs} SET body_rest = ? WHERE id = ?`, [
-            body.subarray(bodyPartBytesMax),
-            insertId
-          ])
-        }
-        for (const index of group.keys()) ids.push(insertId + index * Number(row!['step']))
+      if (rows.every(({ state }) => state !== 'blocked')) return counts
+      for (const [name, failed] of await this.#statuses.failedCounts()) {
+        const known = counts.get(name)
+        if (known?.blocked !== undefined) known.failed = failed
       }
-      return ids
+      return counts
     })
   }
 
-  #insertion (jobs: readonly NewJob[]): [sql: string, values: Value[]] {
-    const rows = jobs.map(({ delayMs }) =>
-      delayMs > 0 ? `(?, 'delayed', ${now} + ?, ?, ?, ?, ?)` : "(?, 'ready', ?, ?, ?, ?, ?)"
-    )
-    const values = jobs.flatMap((
-      { topic, body, priority, delayMs, ttrMs }
-    ) => [
-      Buffer.from(topic),
-      delayMs > 0 ? delayMs : priority,
-      priority,
-      ttrMs,
-      delayMs,
-      body.subarray(0, bodyPartBytesMax)
-    ])
-    const [{ uniqueId }] = jobs as [NewJob]
-    if (uniqueId !== undefined) {
-      return [
-        `INSERT INTO ${this.#jobs} (topic, state, sort_key, priority, ttr_ms, wait_ms, body, unique_id) VALUES ${
-          rows.join().replace(/\)$/, ', ?)')
-        }`,
-        [...values, Buffer.from(uniqueId)]
-      ]
-    }
-    return [
-      `INSERT INTO ${this.#jobs} (topic, state, sort_key, priority, ttr_ms, wait_ms, body) VALUES ${rows.join()}`,
-      values
-    ]
+  async status (id: number): Promise<StoredStatus> {
+    return await this.#rounds.run('status', async () => await this.#statuses.of(id))
+  }
+
+  async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
+    return await this.#rounds.run('alone', async () => await this.#flows.put(jobs, onChildFailure))
+  }
+
+  async children (id: number): Promise<StoredChild[]> {
+    return await this.#rounds.run('read', async () => await this.#statuses.children(id))
+  }
+
+  async setSchedule (schedule: NewSchedule): Promise<void> {
+    await this.#rounds.run('alone', async () => await this.#schedules.set(schedule))
+  }
+
+  async deleteSchedule (name: string): Promise<boolean> {
+    return await this.#rounds.run('alone', async () => await this.#schedules.delete(name))
+  }
+
+  async listSchedules (): Promise<SeenSchedule[]> {
+    return await this.#rounds.run('read', async () => await this.#schedules.list())
   }
 
   /** Returns how many of the next `count` jobs belong to each topic. */
@@ -370,7 +315,8 @@ export class MySQLStorage implements JobStorage {
     await session.run(
       `
       UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET state = 'reserved', sort_key = ${now} + ttr_ms, wait_ms = ttr_ms,
-        ${this.#setCrashes('LEAST(crashes, attempts)')} attempts = attempts + 1, token = ? WHERE id IN (?)
+        ${this.#tables.set('crashes', 'crashes = LEAST(crashes, attempts)')}
+        ${this.#tables.set('kind', 'progress = NULL')} attempts = attempts + 1, token = ? WHERE id IN (?)
     `,
       [Buffer.from(token), rows.map(row => Number(row['id']))]
     )
@@ -380,22 +326,28 @@ export class MySQLStorage implements JobStorage {
     )
   }
 
-  async #times (
-    topics: readonly Buffer[]
-  ): Promise<{ readonly now: number, readonly clock: number, readonly next: number }> {
+  async #times (topics: readonly Buffer[]): Promise<Times> {
+    const { isUpgraded } = this.#tables
+    const features = isUpgraded
+      ? `${this.#schedules.nextTick} AS tick_ms, ${this.#results.nextExpiry} AS expiry_ms,`
+      : ''
     const [row] = await this.#database.rows(
       `
-      SELECT ${now} AS now_ms, clock_ms, (SELECT MIN(first_ms) FROM (
+      SELECT ${now} AS now_ms, clock_ms, version, ${features} (SELECT MIN(first_ms) FROM (
         SELECT MIN(sort_key) AS first_ms FROM ${this.#jobs} WHERE topic IN (?) AND ${isTimed} GROUP BY topic, state
       ) AS firsts) AS next_ms FROM ${this.#about}
     `,
-      [topics]
+      isUpgraded ? [topics, topics, topics] : [topics]
     )
-    const next = row!['next_ms']
+    this.#tables.noteVersion(row!['version'])
+    if (this.#tables.isUpgraded !== isUpgraded) return await this.#times(topics)
+    const timeOf = (column: string): number => Number(row![column] ?? Infinity)
     return {
-      now: Number(row!['now_ms']),
-      clock: Number(row!['clock_ms']),
-      next: next === null ? Infinity : Number(next)
+      now: timeOf('now_ms'),
+      clock: timeOf('clock_ms'),
+      next: timeOf('next_ms'),
+      nextTick: timeOf('tick_ms'),
+      nextExpiry: timeOf('expiry_ms')
     }
   }
 
@@ -403,7 +355,7 @@ export class MySQLStorage implements JobStorage {
    * Records the clock. If it was set back, deadlines are first clamped so that no job waits longer than its delay or
    * TTR from now. Several programs may do this at once.
    */
-  async #setClock (times: { readonly now: number, readonly clock: number }): Promise<void> {
+  async #setClock (times: Times): Promise<void> {
     if (times.now < times.clock) {
       const clamp = async (): Promise<number> =>
         (await this.#database.run(`
@@ -416,8 +368,9 @@ export class MySQLStorage implements JobStorage {
   }
 
   async #makeReady (topics: readonly Buffer[]): Promise<void> {
+    const tables = this.#tables
     const isDue = `${isTimed} AND sort_key <= ${now}`
-    await this.#database.transact(async session => {
+    const leftOut = await this.#database.transact(async session => {
       const rows = await session.rows(
         `
         SELECT id FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic IN (?) AND ${isDue}
@@ -425,33 +378,46 @@ export class MySQLStorage implements JobStorage {
       `,
         [topics]
       )
-      if (rows.length === 0) return
-      await session.run(
+      if (rows.length === 0) return []
+      const ids = rows.map(row => Number(row['id']))
+      const { affectedRows } = await session.run(
         `
-        UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET ${this.#setCrashes("crashes + (state = 'reserved')")}
-          state = 'ready', sort_key = priority, token = NULL WHERE id IN (?) AND ${isDue}
+        UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET ${
+          tables.set('crashes', "crashes = crashes + (state = 'reserved')")
+        }
+          ${tables.set('kind', `progress = NULL, last_error = IF(state = 'reserved', ${expiredHex}, last_error)`)}
+          state = 'ready', sort_key = priority, token = NULL
+        WHERE id IN (?) AND ${isDue} ${tables.has('kind') ? "AND NOT (kind <=> 'orphan')" : ''}
       `,
-        [rows.map(row => Number(row['id']))]
+        [ids]
       )
+      return affectedRows < ids.length ? ids : []
     })
+    // Cancelling an orphan needs the lock of its flow, which must be taken before that of any job.
+    if (leftOut.length > 0 && tables.has('kind')) await this.#flows.cancelExpiredOrphans(leftOut)
   }
 
   async #see (where: string, values: readonly Value[]): Promise<SeenJob[]> {
-    const rows = await this.#rounds.run(
-      'read',
-      async () => await this.#database.rows(`SELECT *, ${now} AS now_ms FROM ${this.#jobs} ${where}`, values)
-    )
-    return rows.map(row => {
-      const state = row['state'] as JobState
-      const waitsForTime = state === 'delayed' || state === 'reserved'
-      return {
-        ...stored(row),
-        state,
-        remainingMs: waitsForTime ? Math.max(0, Number(row['sort_key']) - Number(row['now_ms'])) : 0
-      }
+    return await this.#rounds.run('read', async () => {
+      const rows = await this.#database.rows(`SELECT *, ${now} AS now_ms FROM ${this.#jobs} ${where}`, values)
+      const parents = await this.#flows.parentsOf(rows.filter(isChild).map(row => Number(row['id'])))
+      return rows.map(row => {
+        const state = row['state'] as SeenJob['state']
+        const waitsForTime = state === 'delayed' || state === 'reserved'
+        const parent = parents.get(Number(row['id']))
+        return {
+          ...stored(row),
+          state,
+          remainingMs: waitsForTime ? Math.max(0, Number(row['sort_key']) - Number(row['now_ms'])) : 0,
+          ...Buffer.isBuffer(row['last_error']) && { lastError: String(row['last_error']) },
+          ...parent !== undefined && { parent }
+        }
+      })
     })
   }
 }
+
+const isChild = ({ kind }: Row): boolean => kind === 'child' || kind === 'orphan'
 
 function stored (row: Row): StoredJob {
   const [body, rest] = [row['body'] as Buffer, row['body_rest'] as Buffer | null]
@@ -462,32 +428,7 @@ function stored (row: Row): StoredJob {
     priority: Number(row['priority']),
     ttrMs: Number(row['ttr_ms']),
     attempts: Number(row['attempts']),
-    crashes: row['crashes'] === undefined ? undefined : Math.min(Number(row['crashes']), Number(row['attempts']))
+    crashes: row['crashes'] === undefined ? undefined : Math.min(Number(row['crashes']), Number(row['attempts'])),
+    ...(isChild(row) || Number(row['keep_ms']) > 0) && { keepsResult: true }
   }
-}
-
-const isUnique = ({ uniqueId }: NewJob): boolean => uniqueId !== undefined
-
-/** The server would close the connection in the middle of a packet that is too large, which looks like an outage. */
-function checkBodies (jobs: readonly NewJob[], packetBytesMax: number): void {
-  const job = jobs.find(({ body }) => Math.min(body.length, bodyPartBytesMax) + packetOverheadBytes > packetBytesMax)
-  if (job === undefined) return
-  const limit = `the database's max_allowed_packet of ${packetBytesMax}`
-  throw new RingMQError('STORAGE_FAILED', `a job of ${job.body.length} bytes is too large for ${limit}`)
-}
-
-/** Groups jobs into statements. A job with a large body or a unique id gets a statement of its own. */
-function statementsOf (jobs: readonly NewJob[], bytesMax: number): NewJob[][] {
-  const groups: NewJob[][] = []
-  let bytes = Infinity
-  for (const job of jobs) {
-    const jobBytes = isUnique(job) ? Infinity : rowBytes + Buffer.byteLength(job.topic) + job.body.length
-    bytes += jobBytes
-    if (bytes > bytesMax) {
-      groups.push([])
-      bytes = jobBytes
-    }
-    groups.at(-1)!.push(job)
-  }
-  return groups
 }

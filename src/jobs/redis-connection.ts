@@ -11,7 +11,8 @@ import { beforeDeadline, retryDelayMs, startDeadline } from '../client/deadlines
 import { RingMQError } from '../client/errors/error.ts'
 import { sleep } from '../client/timers.ts'
 import { isCertificateProblem, messageOf } from './connection-problems.ts'
-import { keyNames, scripts } from './redis-scripts.ts'
+import { keyNames } from './redis-lua.ts'
+import { scripts } from './redis-scripts.ts'
 
 /** The part of ioredis that is used. Users install ioredis themselves, so other storages must not need its types. */
 export interface Commands {
@@ -20,9 +21,13 @@ export interface Commands {
   sadd(key: string, ...members: readonly string[]): Promise<number>
   srem(key: string, member: string): Promise<number>
   smembers(key: string): Promise<string[]>
-  zcard(key: string): Promise<number>
+  get(key: string): Promise<string | null>
+  setnx(key: string, value: number): Promise<number>
+  exists(key: string): Promise<number>
   zrange(key: string, first: number, last: number, ...more: readonly 'WITHSCORES'[]): Promise<string[]>
   hexists(key: string, field: string): Promise<number>
+  hmget(key: string, ...fields: readonly string[]): Promise<Array<string | null>>
+  hvals(key: string): Promise<string[]>
 }
 interface NodeAddress {
   readonly host: string

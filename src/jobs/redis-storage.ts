@@ -6,8 +6,19 @@ import type { Duration } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { checkedTimeout, checkOptions } from './arguments.ts'
 import { parsedUrl } from './connection-problems.ts'
-import { type Commands, RedisConnection, type RedisConnectionOptions } from './redis-connection.ts'
-import { keyNames, type scripts } from './redis-scripts.ts'
+import { RedisConnection, type RedisConnectionOptions } from './redis-connection.ts'
+import { RedisResults } from './redis-results.ts'
+import { RedisSchedules } from './redis-schedules.ts'
+import { Swept } from './redis-scripts.ts'
+import { type Argument, RedisTopics, textOf } from './redis-topics.ts'
+import type {
+  ChildFailurePolicy,
+  NewFlowJob,
+  NewSchedule,
+  SeenSchedule,
+  StoredChild,
+  StoredStatus
+} from './storage-features.ts'
 import {
   isPostponed,
   type JobCounts,
@@ -32,19 +43,34 @@ export interface RedisStorageOptions {
   readonly timeout?: Duration | undefined
 }
 
-type Argument = string | number | Buffer
-
 /** A claim on several topics is retried, because other workers may take the jobs between the lookup and the claim. */
 const claimTriesMax = 5
 const versionMin = 7
-const states: readonly JobState[] = ['delayed', 'ready', 'reserved', 'buried']
 
-/** Stores jobs in Redis 7 or later, for programs on any machine. It needs the package `ioredis`. */
+/** The response of the script `countJobs`. */
+type Counted = readonly [
+  delayed: number,
+  ready: number,
+  reserved: number,
+  buried: number,
+  blocked: number,
+  failed: number,
+  withResults: number
+]
+
+/**
+ * Stores jobs in Redis 7 or later, for programs on any machine. It needs the package `ioredis`. It has results, flows
+ * and schedules, but no keys or limits. In a cluster, all jobs of a flow must have the same topic.
+ */
 export class RedisStorage implements JobStorage {
   readonly isShared = true
   readonly #options: RedisConnectionOptions
   readonly #prefix: string
   #connection: RedisConnection | undefined
+  // `open` creates these.
+  #topics!: RedisTopics
+  #results!: RedisResults
+  #schedules!: RedisSchedules
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: RedisStorageOptions) {
@@ -64,9 +90,11 @@ export class RedisStorage implements JobStorage {
 
   async open (): Promise<void> {
     this.#connection = await RedisConnection.open(this.#options)
+    this.#topics = new RedisTopics(this.#connection, this.#prefix)
+    this.#schedules = new RedisSchedules(this.#topics)
     try {
-      const info = await this.#request(async client => await client.info('server')) +
-        await this.#request(async client => await client.info('memory'))
+      const info = await this.#topics.request(async client => await client.info('server')) +
+        await this.#topics.request(async client => await client.info('memory'))
       const version = /^redis_version:(\S+)/m.exec(info)?.[1] ?? ''
       if (Number.parseInt(version) < versionMin) {
         throw new RingMQError('STORAGE_FAILED', `Redis ${version} is too old: jobs need version ${versionMin}`)
@@ -78,6 +106,8 @@ export class RedisStorage implements JobStorage {
           `Redis may delete jobs when its memory is full: set maxmemory-policy to noeviction (it is ${policy})`
         )
       }
+      this.#results = new RedisResults(this.#topics, Number(/^maxmemory:(\d+)/m.exec(info)?.[1] ?? 0))
+      await this.#results.readVersion()
     } catch (error) {
       await this.close()
       throw error
@@ -89,17 +119,14 @@ export class RedisStorage implements JobStorage {
   }
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
-    const last = await this.#request(async client => await client.incrby(`${this.#prefix}:ids`, jobs.length))
-    const ids = jobs.map((_, index) => last - jobs.length + 1 + index)
+    if (jobs.some(({ keepMs }) => keepMs !== undefined)) await this.#results.upgrade()
+    const ids = await this.#topics.newIds(jobs.length)
     await Promise.all([...Map.groupBy(jobs.keys(), index => jobs[index]!.topic)].map(async ([topic, indexes]) => {
       const words = indexes.flatMap(index => {
-        const { priority, delayMs, ttrMs, body, uniqueId = '' } = jobs[index]!
-        return [textOf(ids[index]!), priority, delayMs, ttrMs, body, uniqueId]
+        const { priority, delayMs, ttrMs, body, uniqueId = '', keepMs = '' } = jobs[index]!
+        return [textOf(ids[index]!), priority, delayMs, ttrMs, body, uniqueId, keepMs]
       })
-      const [found] = await Promise.all([
-        this.#run('put', topic, words),
-        this.#request(async client => await client.sadd(this.#topicsKey, topic))
-      ])
+      const [found] = await Promise.all([this.#topics.run('put', topic, words), this.#topics.remember([topic])])
       for (const [i, index] of indexes.entries()) ids[index] = Number((found as Buffer[])[i])
     }))
     return ids
@@ -122,83 +149,102 @@ export class RedisStorage implements JobStorage {
   }
 
   async finish ({ id, topic }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
-    const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
-    const priority = outcome.to === 'deleted' ? undefined : outcome.priority
-    const words = [textOf(id), token ?? '', outcome.to, delayMs, priority ?? '', Number(isPostponed(token, outcome))]
-    return await this.#run('finish', topic, words) === 1
+    const words: Argument[] = [textOf(id), token ?? '', outcome.to]
+    if (outcome.to === 'deleted') {
+      const { result, isResultDropped = false } = outcome
+      words.push(this.#results.bytesMax)
+      if (result !== undefined || isResultDropped) words.push(result ?? '', Number(isResultDropped))
+    } else {
+      const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
+      words.push(delayMs, outcome.priority ?? '', Number(isPostponed(token, outcome)))
+      if (outcome.error !== undefined) words.push(outcome.error)
+    }
+    return await this.#topics.run('finish', topic, words) === 1
   }
 
-  async extend ({ id, topic }: JobKey, token: string): Promise<boolean> {
-    return await this.#run('extend', topic, [textOf(id), token]) === 1
+  async extend ({ id, topic }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
+    return await this.#topics.run('extend', topic, [textOf(id), token, ...progress === undefined ? [] : [progress]]) ===
+      1
   }
 
   async sweep (topics: readonly string[]): Promise<number> {
-    const waits = await Promise.all(topics.map(async topic => await this.#run('sweep', topic, []) as number))
-    return Math.min(Infinity, ...waits.filter(ms => ms >= 0))
+    const waits = await Promise.all(topics.map(async topic => {
+      const waitMs = await this.#topics.run('sweep', topic, []) as number
+      if (waitMs === Swept.schedulesAreDue) return await this.#schedules.tick(topic)
+      return waitMs === Swept.nothingWaits ? Infinity : waitMs
+    }))
+    this.#results.maybeVisit()
+    return Math.min(Infinity, ...waits)
   }
 
-  /** Searches every topic, because there is no index of ids across topics. */
   async find (id: number): Promise<SeenJob | undefined> {
-    const topics = await this.#topics()
-    const isThere = await Promise.all(
-      topics.map(async topic =>
-        await this.#request(async client => await client.hexists(this.#key(topic, 'jobs'), textOf(id)))
-      )
-    )
-    const topic = topics[isThere.indexOf(1)]
+    const topic = await this.#topics.topicOf(id)
     return topic === undefined ? undefined : (await this.#see(topic, [textOf(id)]))[0]
   }
 
   async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
-    return await this.#see(
-      topic,
-      await this.#request(async client => await client.zrange(this.#key(topic, state), 0, count - 1))
-    )
+    const key = this.#topics.baseOf(topic) + state
+    return await this.#see(topic, await this.#topics.request(async client => await client.zrange(key, 0, count - 1)))
   }
 
   async counts (topic?: string): Promise<Map<string, JobCounts>> {
-    const topics = topic === undefined ? await this.#topics() : [topic]
-    const found = await Promise.all(topics.map(async topic => [topic, await this.#countsOf(topic)] as const))
-    const isEmpty = ([, counts]: readonly [string, JobCounts]): boolean =>
-      Object.values(counts).every(count => count === 0)
-    await Promise.all(found.filter(isEmpty).map(async ([topic]) => await this.#forget(topic)))
-    return new Map(found.filter(topic => !isEmpty(topic)))
+    const topics = topic === undefined ? await this.#topics.list() : [topic]
+    const found = await Promise.all(topics.map(async (topic): Promise<Array<[string, JobCounts]>> => {
+      const [delayed, ready, reserved, buried, blocked, failed, all] = await this.#topics.run(
+        'countJobs',
+        topic,
+        []
+      ) as Counted
+      if (all === 0) await this.#topics.forget(topic)
+      if (delayed + ready + reserved + buried + blocked === 0) return []
+      return [[topic, { delayed, ready, reserved, buried, ...blocked > 0 && { blocked }, ...failed > 0 && { failed } }]]
+    }))
+    return new Map(found.flat())
   }
 
-  get #topicsKey (): string {
-    return `${this.#prefix}:topics`
+  async status (id: number): Promise<StoredStatus> {
+    return await this.#results.status(id)
   }
 
-  /** The hash tag is never empty, and ends at the same place for all keys of a topic, whatever the topic's name is. */
-  #key (topic: string, name: typeof keyNames[number]): string {
-    return `${this.#prefix}:{topic:${topic}}:${name}`
+  async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
+    const topics = [...new Set(jobs.map(({ topic }) => topic))]
+    if (this.#options.isCluster && topics.length > 1) {
+      const found = `this one has ${JSON.stringify(topics[0])} and ${JSON.stringify(topics[1])}`
+      throw new RingMQError('NOT_SUPPORTED', `in a Redis Cluster, all jobs of a flow need the same topic, but ${found}`)
+    }
+    await this.#results.upgrade()
+    const ids = await this.#topics.newIds(jobs.length)
+    const words = jobs.flatMap((
+      { topic, priority, delayMs, ttrMs, body, keepMs = 0, parent = '' },
+      index
+    ) => [textOf(ids[index]!), this.#topics.baseOf(topic), priority, delayMs, ttrMs, body, keepMs, parent])
+    const { topic, uniqueId = '' } = jobs.at(-1)!
+    const [root] = await Promise.all([
+      this.#topics.run('putFlow', topic, [onChildFailure, uniqueId, ...words]),
+      this.#topics.remember(topics)
+    ])
+    return Number(root)
   }
 
-  async #topics (): Promise<string[]> {
-    return await this.#request(async client => await client.smembers(this.#topicsKey))
+  async children (id: number): Promise<StoredChild[]> {
+    return await this.#results.children(id)
   }
 
-  async #countsOf (topic: string): Promise<JobCounts> {
-    const counts = await Promise.all(
-      states.map(async state =>
-        [state, await this.#request(async client => await client.zcard(this.#key(topic, state)))] as const
-      )
-    )
-    return Object.fromEntries(counts) as Record<JobState, number>
+  async setSchedule (schedule: NewSchedule): Promise<void> {
+    await this.#results.upgrade()
+    await this.#schedules.set(schedule)
   }
 
-  /**
-   * Removes an empty topic from the topic set. Another client may put a job concurrently, so it checks again
-   * afterwards.
-   */
-  async #forget (topic: string): Promise<void> {
-    await this.#request(async client => await client.srem(this.#topicsKey, topic))
-    if (Object.values(await this.#countsOf(topic)).every(count => count === 0)) return
-    await this.#request(async client => await client.sadd(this.#topicsKey, topic))
+  async deleteSchedule (name: string): Promise<boolean> {
+    return await this.#schedules.delete(name)
+  }
+
+  async listSchedules (): Promise<SeenSchedule[]> {
+    return await this.#schedules.list()
   }
 
   async #claim (topic: string, count: number, token: string): Promise<StoredJob[]> {
-    return rows(await this.#run('claim', topic, [count, token]), 6).map(row => stored(topic, row))
+    return rows(await this.#topics.run('claim', topic, [count, token]), 7).map(row => stored(topic, row))
   }
 
   /** Returns how many of the next `count` jobs belong to each topic. */
@@ -207,8 +253,8 @@ export class RedisStorage implements JobStorage {
     count: number
   ): Promise<ReadonlyArray<readonly [topic: string, count: number]>> {
     const found = await Promise.all(topics.map(async topic => {
-      const words = await this.#request(async client =>
-        await client.zrange(this.#key(topic, 'ready'), 0, count - 1, 'WITHSCORES')
+      const words = await this.#topics.request(async client =>
+        await client.zrange(`${this.#topics.baseOf(topic)}ready`, 0, count - 1, 'WITHSCORES')
       )
       return Array.from({ length: words.length / 2 }, (_, index) => ({
         topic,
@@ -222,29 +268,23 @@ export class RedisStorage implements JobStorage {
 
   async #see (topic: string, ids: readonly string[]): Promise<SeenJob[]> {
     if (ids.length === 0) return []
-    return rows(await this.#run('see', topic, ids), 8).map(row => ({
-      ...stored(topic, row),
-      state: String(row[6]) as JobState,
-      remainingMs: Number(row[7])
-    }))
-  }
-
-  async #run (name: keyof typeof scripts, topic: string, words: readonly Argument[]): Promise<unknown> {
-    const keys = keyNames.map(name => this.#key(topic, name))
-    // ioredis defines a method for each script, and a `…Buffer` variant that returns raw bytes.
-    return await this.#request(async client =>
-      await (client as unknown as Record<string, (...words: readonly Argument[]) => Promise<unknown>>)[
-        `${name}Buffer`
-      ]!(...keys, ...words)
-    )
-  }
-
-  async #request<T> (command: (client: Commands) => Promise<T>): Promise<T> {
-    return await this.#connection!.run(command)
+    return rows(await this.#topics.run('see', topic, ids), 11).map(row => {
+      const [state, remainingMs, lastError, parent] = row.slice(7).map(String) as [
+        SeenJob['state'],
+        string,
+        string,
+        string
+      ]
+      return {
+        ...stored(topic, row),
+        state,
+        remainingMs: Number(remainingMs),
+        ...lastError !== '' && { lastError },
+        ...parent !== '' && { parent: Number(parent) }
+      }
+    })
   }
 }
-
-const textOf = (id: number): string => String(id).padStart(16, '0')
 
 const rows = (values: unknown, width: number): unknown[][] =>
   Array.from(
@@ -252,12 +292,16 @@ const rows = (values: unknown, width: number): unknown[][] =>
     (_, index) => (values as unknown[]).slice(index * width, (index + 1) * width)
   )
 
-const stored = (topic: string, [id, priority, ttrMs, attempts, crashes, body]: readonly unknown[]): StoredJob => ({
+const stored = (
+  topic: string,
+  [id, priority, ttrMs, attempts, crashes, body, keepsResult]: readonly unknown[]
+): StoredJob => ({
   id: Number(id),
   topic,
   body: body as Buffer,
   priority: Number(priority),
   ttrMs: Number(ttrMs),
   attempts: Number(attempts),
-  crashes: Number(crashes)
+  crashes: Number(crashes),
+  ...keepsResult === 1 && { keepsResult: true }
 })

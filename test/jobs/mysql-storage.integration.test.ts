@@ -11,7 +11,11 @@ import { OutageProxy } from '../client/outage-kit.ts'
 import { until } from '../until.ts'
 import { conformance } from './conformance.ts'
 import { claim, newJob } from './kit.ts'
+import { mysqlFeatures } from './mysql-features.ts'
 import { Detour, MySQLServer, withoutMySQL } from './mysql-server.ts'
+
+// A busy machine is no failure.
+t.setTimeout(600_000)
 
 const options = withoutMySQL === undefined ? {} : { skip: withoutMySQL }
 
@@ -34,6 +38,7 @@ t.test('MariaDB', options, async t => {
       isPersistent: true
     }
   }, 15)
+  mysqlFeatures(t, server)
 
   t.test('the answer to a commit gets lost: the caller hears that nobody knows, and nothing is done twice', async t => {
     const detour = await Detour.open(t, server)
@@ -237,7 +242,7 @@ t.test('MariaDB', options, async t => {
 
   t.test('tables of a newer version are refused, and other mistakes', async t => {
     await open(t, server.url, 'newer')
-    await server.database.run('UPDATE newer_about SET version = version + 1')
+    await server.database.run('UPDATE newer_about SET version = 3')
     await t.rejects(new MySQLStorage({ url: server.url, prefix: 'newer' }).open(), {
       code: 'STORAGE_FAILED',
       message: /newer version/

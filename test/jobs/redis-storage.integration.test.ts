@@ -5,6 +5,7 @@ import { RedisStorage } from '../../src/jobs/redis-storage.ts'
 import { until } from '../until.ts'
 import { conformance } from './conformance.ts'
 import { newJob } from './kit.ts'
+import { redisFeatures } from './redis-features.ts'
 import { RedisServer, withoutRedis } from './redis-server.ts'
 
 // A busy machine is no failure.
@@ -30,6 +31,7 @@ for (const isCluster of [false, true]) {
         isPersistent: true
       }
     }, 8)
+    redisFeatures(t, server, isCluster)
   })
 }
 

@@ -8,7 +8,9 @@ import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import t, { type Test } from 'tap'
 import { JobQueue, type JobStorage, MySQLStorage, RedisStorage, SQLiteStorage, type SQLiteStorageOptions } from '../../../src/jobs/index.ts'
+import * as storages from '../../../src/jobs/index.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
+import { deleted, end, type FullStorage, take } from '../../jobs/features/kit.ts'
 import { newJob } from '../../jobs/kit.ts'
 import { MySQLServer, withoutMySQL } from '../../jobs/mysql-server.ts'
 import { RedisServer, withoutRedis } from '../../jobs/redis-server.ts'
@@ -44,6 +46,34 @@ async function check (t: Test, name: string, load: Load): Promise<void> {
       await storage.sweep([topic])
       t.same(await work(storage, topic, 10), [urgent, reserved, delayed, ready, released])
     }
+  })
+}
+
+/** Runs the release's own storage on the same server as today's, before and after the first flow. */
+async function checkBeside (t: Test, name: 'MySQLStorage' | 'RedisStorage', url: string): Promise<void> {
+  await t.test('beside the release', { skip: withoutRelease }, async t => {
+    const release = await import(join(openRelease().root, 'src/jobs/index.ts')) as typeof storages
+    const open = async (module: typeof storages): Promise<FullStorage> => {
+      const storage: JobStorage = new module[name]({ url })
+      t.teardown(async () => await storage.close())
+      await storage.open()
+      return storage as FullStorage
+    }
+    const storage = await open(storages)
+    const [id] = await storage.put([newJob('shared')]) as [number]
+    await end(storage, (await take(storage, 'shared'))[0], { to: 'ready', delayMs: 0, error: 'broken' })
+    const older = await open(release)
+    await end(older, (await take(older, 'shared'))[0], { to: 'buried' })
+    t.match(await storage.find(id), { state: 'buried', attempts: 2, lastError: 'broken' })
+
+    const before = await storage.counts()
+    const root = await storage.putFlow([{ ...newJob('flow'), parent: 1 }, newJob('flow')], 'fail')
+    await t.rejects(open(release).then(async late => await take(late, 'flow')), { code: 'STORAGE_FAILED' })
+    await end(storage, (await take(storage, 'flow'))[0], deleted)
+    const [parent] = await take(storage, 'flow')
+    t.equal(parent?.id, root)
+    await end(storage, parent, deleted)
+    t.same(await storage.counts(), before, "the release's jobs are still there")
   })
 }
 
@@ -111,6 +141,7 @@ t.test('MySQL', { skip: withoutMySQL ?? false }, async t => {
     execFileSync('mariadb', ['--no-defaults', `--socket=${socket}`, '--user=root'], { input })
     return new MySQLStorage({ url })
   })
+  await checkBeside(t, 'MySQLStorage', url)
 })
 
 t.test('Redis', { skip: withoutRedis ?? false }, async t => {
@@ -127,4 +158,5 @@ t.test('Redis', { skip: withoutRedis ?? false }, async t => {
     }
     return new RedisStorage({ url })
   })
+  await checkBeside(t, 'RedisStorage', url)
 })

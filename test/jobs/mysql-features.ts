@@ -1,0 +1,168 @@
+/** Tests results, flows and schedules on a MariaDB that the caller has started. */
+import type { Test } from 'tap'
+import { timingOf } from '../../src/client/schedule-timing.ts'
+import { resultsBytesMax } from '../../src/jobs/bounds.ts'
+import { MySQLConnection } from '../../src/jobs/mysql-connection.ts'
+import { MySQLStorage } from '../../src/jobs/mysql-storage.ts'
+import { now } from '../../src/jobs/mysql-tables.ts'
+import { featureConformance } from './features/conformance.ts'
+import { deleted, end, hourMs, kicked, resultOf, take } from './features/kit.ts'
+import { sharedFeatures, type SharedSubject } from './features/shared.ts'
+import { newJob } from './kit.ts'
+import { Detour, type MySQLServer } from './mysql-server.ts'
+
+/** Ticks depend on the date, so ageing the rows would not do. Until the test ends, statements read a shifted clock. */
+function shiftClock (t: Test): Pick<SharedSubject, 'advance' | 'putBack' | 'wallMs'> {
+  let shiftMs = 0
+  const { prototype } = MySQLConnection
+  const { rows, run } = prototype
+  t.teardown(() => Object.assign(prototype, { rows, run }))
+  const shifted = (sql: string): string => sql.replaceAll(now, `(${now} + ${shiftMs})`)
+  prototype.rows = async function (sql, values) {
+    return await rows.call(this, shifted(sql), values)
+  }
+  prototype.run = async function (sql, values) {
+    return await run.call(this, shifted(sql), values)
+  }
+  const advance = async (ms: number): Promise<void> => {
+    shiftMs += ms
+  }
+  return { advance, putBack: async ms => await advance(-ms), wallMs: () => Date.now() + shiftMs }
+}
+
+export function mysqlFeatures (t: Test, server: MySQLServer): void {
+  const { database } = server
+  const prefix = 'features'
+  const tables = ['jobs', 'results', 'totals', 'flows', 'schedules'].map(name => `${prefix}_${name}`)
+  const open = async (t: Test, url = server.url, name = prefix): Promise<MySQLStorage> => {
+    const storage = new MySQLStorage({ url, prefix: name })
+    t.teardown(async () => await storage.close())
+    await storage.open()
+    return storage
+  }
+  const numberOf = async (expression: string): Promise<number> =>
+    Number((await database.rows(`SELECT (${expression}) AS found`))[0]!['found'])
+  /** The tests share their tables, because creating them takes longer than most tests. */
+  const start = async (t: Test): Promise<SharedSubject> => {
+    await (await open(t)).put([newJob('a', { keepMs: 1 })])
+    for (const table of tables) await database.run(`DELETE FROM ${table}`)
+    const counts = ['jobs', 'results', 'flows'].map(name => `(SELECT COUNT(*) FROM ${prefix}_${name})`)
+    const totals = `(SELECT COALESCE(ABS(SUM(results)) + ABS(SUM(bytes)), 0) FROM ${prefix}_totals)`
+    return {
+      ...shiftClock(t),
+      connect: async () => await open(t),
+      isPersistent: true,
+      leftovers: async () => await numberOf([...counts, totals].join(' + '))
+    }
+  }
+  const pair = [{ ...newJob('a'), parent: 1 }, newJob('b', { uniqueId: 'x' })]
+
+  featureConformance(t, start, ['results', 'flows', 'schedules'])
+  sharedFeatures(t, start, ['a', 'b'])
+
+  t.test('over the budget, the results that expire first go, and then new ones are dropped', async t => {
+    await start(t)
+    const storage = await open(t)
+    await database.run(`INSERT INTO ${prefix}_totals VALUES (-1, 0, ${resultsBytesMax - 10})`)
+    const ids = await storage.put([2, 1, 3].map(hours => newJob('a', { keepMs: hours * hourMs })))
+    const states = async (): Promise<string[]> =>
+      await Promise.all(ids.map(async id => (await storage.status(id)).state))
+    for (const job of await take(storage, 'a', 3)) await end(storage, job, resultOf('1234'))
+    t.same(await states(), ['done', 'unknown', 'done'])
+
+    const root = await storage.putFlow(
+      [{ ...newJob('a'), parent: 2 }, { ...newJob('a'), parent: 2 }, newJob('b')],
+      'fail'
+    )
+    for (const job of await take(storage, 'a', 2)) await end(storage, job, resultOf('12345678'))
+    t.same(await states(), ['unknown', 'unknown', 'unknown'])
+    t.match(await storage.children(root), [
+      { result: Buffer.from('12345678') },
+      { state: 'done', isResultDropped: true }
+    ])
+  })
+
+  t.test('while no worker sweeps, cancelled flows remove the results that have expired', async t => {
+    const subject = await start(t)
+    const storage = await open(t)
+    for (let round = 0; round < 3; round++) {
+      await subject.advance(60_000)
+      await storage.finish({ id: await storage.putFlow(pair, 'fail'), topic: 'b' }, undefined, deleted)
+    }
+    t.equal(await numberOf(`SELECT COUNT(*) FROM ${prefix}_results`), 2)
+  })
+
+  t.test('a flow that has lost a child to an older program can still be deleted', async t => {
+    const subject = await start(t)
+    const storage = await open(t)
+    const root = await storage.putFlow(pair, 'fail')
+    await database.run(`DELETE FROM ${prefix}_jobs WHERE id < ?`, [root])
+    t.equal(await storage.finish({ id: root, topic: 'b' }, undefined, deleted), true)
+    await storage.sweep(['b'])
+    t.equal(await subject.leftovers(), 0)
+  })
+
+  t.test('lost responses: a flow is put once, a child finishes once, and a tick runs once', async t => {
+    const subject = await start(t)
+    const detour = await Detour.open(t, server)
+    const storage = await open(t, detour.url)
+    const lose = async (call: () => Promise<unknown>): Promise<void> => {
+      await Promise.all([detour.loseResponseTo('COMMIT'), t.rejects(call(), { code: 'UNAVAILABLE' })])
+    }
+    await lose(async () => await storage.putFlow(pair, 'fail'))
+    const root = await storage.putFlow(pair, 'fail')
+    const [child, ...others] = await take(storage, 'a', 9)
+    await lose(async () => await end(storage, child, resultOf('first')))
+    t.same([others, await storage.finish(child!, child!.token, resultOf('second'))], [[], false])
+    t.match(await storage.children(root), [{ result: Buffer.from('first') }])
+    t.match(await take(storage, 'b'), [{ id: root }])
+
+    const body = Buffer.alloc(8 * 2 ** 20 + 1, 'body')
+    const timing = timingOf({ every: '1d', offset: (Date.now() + hourMs) % (24 * hourMs), overlap: 'allow' }, 'jobs')
+    await storage.setSchedule({ name: 'report', timing, job: newJob('c', { body }) })
+    await subject.advance(2 * hourMs)
+    await lose(async () => await storage.sweep(['c']))
+    t.same((await take(storage, 'c', 9)).map(job => job.body.equals(body)), [true])
+  })
+
+  t.test('a put that overlaps the whole life of a job with its unique id returns that job', async t => {
+    await start(t)
+    const detour = await Detour.open(t, server)
+    const [slow, storage] = [await open(t, detour.url), await open(t)]
+    const job = newJob('a', { uniqueId: 'x', keepMs: hourMs })
+    const held = detour.hold('INSERT')
+    const putting = slow.put([job])
+    const letGo = await held
+    const ids = await storage.put([job])
+    await end(storage, (await take(storage, 'a'))[0], deleted)
+    letGo()
+    t.same([await putting, await storage.counts()], [ids, new Map()])
+  })
+
+  t.test('a program that could not add the columns notices when another one upgrades the tables', async t => {
+    await open(t, server.url, 'old')
+    await database.run(`ALTER TABLE old_jobs DROP kind, DROP keep_ms, DROP last_error, DROP progress,
+      MODIFY state ENUM('delayed', 'ready', 'reserved', 'buried') CHARACTER SET ascii NOT NULL`)
+    await database.run('CREATE USER worker@localhost')
+    await database.run('CREATE DATABASE older')
+    await database.run('RENAME TABLE old_jobs TO older.old_jobs, old_about TO older.old_about')
+    await database.run('GRANT SELECT, INSERT, UPDATE, DELETE ON older.* TO worker@localhost')
+    const rootUrl = server.url.replace('/test?', '/older?')
+    const warnings = t.capture(process, 'emitWarning', () => {})
+    const limited = await open(t, rootUrl.replace('root', 'worker'), 'old')
+    t.match(warnings(), [{ args: [/last errors, .* are not stored until this statement has run/] }])
+    await t.rejects(limited.putFlow(pair, 'fail'), { code: 'STORAGE_FAILED', message: /ALTER TABLE .* denied/ })
+    const [plain] = await limited.put([newJob('c')])
+    await end(limited, (await take(limited, 'c'))[0], { ...kicked, error: 'ignored' } as typeof kicked)
+    t.same(await limited.status(plain!), { state: 'pending' })
+
+    const storage = await open(t, rootUrl, 'old')
+    await end(storage, (await take(storage, 'c'))[0], { to: 'buried', error: 'broken' })
+    t.same([await storage.listSchedules(), await storage.status(999)], [[], { state: 'unknown' }])
+    t.equal(await numberOf('SELECT version FROM older.old_about'), 1, 'last errors and reads raise nothing')
+    const root = await storage.putFlow(pair, 'fail')
+    t.equal(await numberOf('SELECT version FROM older.old_about'), 2)
+    await end(limited, (await take(storage, 'a'))[0], resultOf('x'))
+    t.match(await take(limited, 'b'), [{ id: root }])
+  })
+}

@@ -1,0 +1,144 @@
+/** Tests results, flows and schedules on a Redis that the caller has started. */
+import type { Test } from 'tap'
+import { timingOf } from '../../src/client/schedule-timing.ts'
+import { keyNames } from '../../src/jobs/redis-lua.ts'
+import { scripts } from '../../src/jobs/redis-scripts.ts'
+import { RedisStorage } from '../../src/jobs/redis-storage.ts'
+import { RedisTopics } from '../../src/jobs/redis-topics.ts'
+import type { NewSchedule } from '../../src/jobs/storage-features.ts'
+import { until } from '../until.ts'
+import { featureConformance } from './features/conformance.ts'
+import { end, hourMs, resultOf, take } from './features/kit.ts'
+import { sharedFeatures, type SharedSubject } from './features/shared.ts'
+import { newJob } from './kit.ts'
+import type { RedisServer } from './redis-server.ts'
+
+/** Ticks depend on the date, so ageing the keys would not do. Until the test ends, scripts read a shifted clock. */
+function shiftClock (t: Test): Pick<SharedSubject, 'advance' | 'putBack' | 'wallMs'> {
+  let shiftMs = 0
+  const { runAt } = RedisTopics.prototype
+  t.teardown(() => Object.assign(RedisTopics.prototype, { runAt }))
+  RedisTopics.prototype.runAt = async function (name, base, words) {
+    if (shiftMs === 0) return await runAt.call(this, name, base, words)
+    const lua = scripts[name].replace('local now = ', 'local now = table.remove(ARGV) + ')
+    const keys = keyNames.map(key => base + key)
+    return await this.request(async (client: any) => await client.evalBuffer(lua, keys.length, keys, words, shiftMs))
+  }
+  const advance = async (ms: number): Promise<void> => {
+    shiftMs += ms
+  }
+  return { advance, putBack: async ms => await advance(-ms), wallMs: () => Date.now() + shiftMs }
+}
+
+/** Ticks once a day, first in an hour. */
+const timing = timingOf({ every: '1d', offset: (Date.now() + hourMs) % (24 * hourMs), overlap: 'allow' }, 'jobs')
+const reportOn = (topic: string): NewSchedule => ({ name: 'report', timing, job: newJob(topic) })
+
+export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean): void {
+  const connect = async (t: Test): Promise<RedisStorage> => {
+    const storage = new RedisStorage({ url: server.url, isCluster })
+    t.teardown(async () => await storage.close())
+    await storage.open()
+    return storage
+  }
+  const start = async (t: Test): Promise<SharedSubject> => {
+    await server.call('FLUSHALL')
+    return {
+      ...shiftClock(t),
+      connect: async () => await connect(t),
+      isPersistent: true,
+      leftovers: async () => Number((await server.call('KEYS', 'ringmq:{topic:*')).slice(1))
+    }
+  }
+  const limitMemory = async (t: Test, bytes: number): Promise<void> => {
+    t.teardown(async () => await server.call('CONFIG', 'SET', 'maxmemory', '0'))
+    await server.call('CONFIG', 'SET', 'maxmemory', String(bytes))
+  }
+
+  featureConformance(t, start, ['results', 'flows', 'schedules'])
+  sharedFeatures(t, start, isCluster ? ['a'] : ['a', '{订}:'])
+
+  t.test('programs that set one schedule on different topics at once leave it on one', async t => {
+    const subject = await start(t)
+    const storages = [await connect(t), await connect(t), await connect(t)]
+    const topics = ['a', 'b', 'c']
+    await Promise.all(storages.map(async (storage, index) => {
+      for (let round = 0; round < 10; round++) await storage.setSchedule(reportOn(topics[(index + round) % 3]!))
+    }))
+    const listed = await storages[0]!.listSchedules()
+    await subject.advance(2 * hourMs)
+    t.equal(listed.length, 1)
+    await storages[0]!.sweep(topics)
+    t.same((await take(storages[0]!, topics, 9)).map(job => job.topic), [listed[0]!.topic])
+  })
+
+  t.test('a record that a crash has left in the former topic does not tick', async t => {
+    const subject = await start(t)
+    const storage = await connect(t)
+    await storage.setSchedule(reportOn('a'))
+    await server.call('HSET', 'ringmq:{schedules}:topics', 'report', 'b')
+    await storage.setSchedule(reportOn('b'))
+    await subject.advance(2 * hourMs)
+    t.same([await take(storage, 'a'), await storage.sweep(['a'])], [[], Infinity])
+    t.match(await storage.listSchedules(), { length: 1, 0: { topic: 'b' } })
+  })
+
+  if (isCluster) {
+    t.test('a flow with two topics is rejected, and stores nothing', async t => {
+      await start(t)
+      await t.rejects((await connect(t)).putFlow([{ ...newJob('a'), parent: 1 }, newJob('b')], 'fail'), {
+        code: 'NOT_SUPPORTED',
+        message: /Redis Cluster, all jobs of a flow need the same topic/
+      })
+      t.equal(await server.call('DBSIZE'), ':0')
+    })
+    return
+  }
+
+  t.test('results take at most a quarter of a limited memory, in one topic and in all together', async t => {
+    await start(t)
+    await limitMemory(t, 32 * 2 ** 20)
+    const storage = await connect(t)
+    const result = Buffer.alloc(2 ** 16)
+    const fill = async (topic: string, count: number): Promise<number[]> => {
+      const ids = await storage.put(Array.from({ length: count }, () => newJob(topic, { keepMs: hourMs })))
+      for (const job of await take(storage, topic, count)) await end(storage, job, { to: 'deleted', result })
+      return ids
+    }
+    const count = async (topic: string): Promise<number> =>
+      Number((await server.call('HLEN', `ringmq:{topic:${topic}}:bodies`)).slice(1))
+    const ids = await fill('a', 130)
+    t.equal(await count('a'), 127)
+    t.match([await storage.status(ids[2]!), await storage.status(ids[3]!)], [{ state: 'unknown' }, { state: 'done' }])
+    await fill('b', 50)
+    await (await connect(t)).sweep(['c'])
+    await until(async () => await count('a') + await count('b') <= 127)
+    t.ok(await count('a') > await count('b') && await count('b') > 0)
+  })
+
+  t.test('while the memory is full, ticks wait and children still finish', async t => {
+    const subject = await start(t)
+    const storage = await connect(t)
+    await storage.setSchedule(reportOn('c'))
+    const root = await storage.putFlow([{ ...newJob('a'), parent: 1 }, newJob('b')], 'fail')
+    await subject.advance(2 * hourMs)
+    await limitMemory(t, 1)
+    await t.rejects(storage.setSchedule(reportOn('a')), { code: 'QUEUE_FULL' })
+    await end(storage, (await take(storage, 'a'))[0], resultOf('x'))
+    t.match(await take(storage, 'b'), [{ id: root }])
+    t.same([await storage.sweep(['c']), await take(storage, 'c')], [1000, []])
+    await limitMemory(t, 0)
+    t.equal((await take(storage, 'c')).length, 1)
+  })
+
+  t.test('only results, flows and schedules raise the version', async t => {
+    await start(t)
+    const storage = await connect(t)
+    await storage.put([newJob('a')])
+    await end(storage, (await take(storage, 'a'))[0], { to: 'buried', error: 'broken' })
+    t.equal(await server.call('EXISTS', 'ringmq:version'), ':0')
+    await storage.put([newJob('a', { keepMs: hourMs })])
+    t.equal(await server.call('INCR', 'ringmq:version'), ':3')
+    await t.rejects(connect(t), { code: 'STORAGE_FAILED', message: /newer version/ })
+  })
+}
