@@ -48,7 +48,7 @@ t.test('a standalone broker with security off', async t => {
   t.same(await threadsWith(/actor-system\.ts|\/src\/log\//), [false, true, true], 'only reactors load actors and logs')
   t.same(await threadsWith(/controller\/controller\.ts/), [false, true, false], 'one thread loads the controller')
   t.same(
-    await threadsWith(/(transaction-coordinator|job-queue)\.ts|^node:zlib$/),
+    await threadsWith(/(transaction-coordinator|job-queue|timetable)\.ts|croner|^node:zlib$/),
     [false, false, false],
     'loads no unused code'
   )

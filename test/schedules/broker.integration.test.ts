@@ -1,6 +1,7 @@
 /** Schedules as programs use them, at a broker in virtual time. */
 import t from 'tap'
 import { parseAddress } from '../../src/base/address.ts'
+import { schedulesMax } from '../../src/base/timing/timing.ts'
 import { Cluster } from '../../src/client/cluster/cluster.ts'
 import { JobClient } from '../../src/client/jobs/job-client.ts'
 import { type JobScheduleTiming, timingOf } from '../../src/client/schedule-timing.ts'
@@ -116,7 +117,7 @@ t.test('a schedule that cannot work is refused with its cause, and nothing is st
 const job = { tube: 'cleanup', body: Buffer.from('sweep'), priority: 7, ttrMs: 5000 }
 const ofJobs = (timing: JobScheduleTiming): ReturnType<typeof timingOf> => timingOf(timing, 'jobs')
 
-t.test('a tick puts no job while the last one is unfinished, unless that is buried or overlaps are allowed', async t => {
+t.test('a tick puts no job while the last one is unfinished, unless it is buried or may overlap', async t => {
   await midnight()
   await jobs.schedules.set('sweep', { ...job, key: 'anna' }, ofJobs({ every: '1m' }))
   const afterTick = async (): Promise<number[]> => {
@@ -141,13 +142,15 @@ t.test('a tick puts no job while the last one is unfinished, unless that is buri
   t.equal((await jobs.tubes('cleanup'))[0]!.ready, 3)
 })
 
-t.test('a list has all its pages', async t => {
-  const names = Array.from({ length: 201 }, (_, number) => `s${1000 + number}`)
-  await Promise.all(
-    names.map(async name => await jobs.schedules.set(name, { ...job, tube: name }, ofJobs({ every: '1d' })))
-  )
-  t.same((await jobs.schedules.list()).map(({ name }) => name), names)
-  t.same((await jobs.schedules.list('s1200')).map(({ name }) => name), ['s1200'])
+t.test('the number of schedules is limited, and a list has all its pages', async t => {
+  const set = async (name: string): Promise<unknown> =>
+    await jobs.schedules.set(name, { ...job, tube: name.at(-1)! }, ofJobs({ every: '1d' }))
+  const names = Array.from({ length: schedulesMax }, (_, number) => `s${schedulesMax + number}`)
+  await Promise.all(names.map(set))
+  await t.rejects(set('more'), { code: 'POLICY_VIOLATION', message: /at most 10000 schedules/ })
+  await t.resolves(set(names[0]!), 'an existing one can still be set')
+  const listed = await jobs.schedules.list('7')
+  t.equal(listed.map(({ name }) => name).join(), names.filter(name => name.endsWith('7')).join())
 })
 
 t.test('cron runs as calculated through the clock changes of spring; `npm run test:cron` runs a year', async t => {

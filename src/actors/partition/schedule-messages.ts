@@ -3,7 +3,7 @@ import type { Timing } from '../../base/timing/timing.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { FromClient } from '../jobs/messages.ts'
 
-/** What each tick stores. A message has no tube, and a job has no key or headers. The bytes are borrowed. */
+/** The content of each run. A message has no tube, and a job has no key or headers. Bytes are borrowed. */
 export interface RunTemplate {
   readonly value: Uint8Array | null
   readonly key: Uint8Array | null

@@ -35,10 +35,10 @@ interface SchedulesLoaded extends Message {
 }
 type ScheduleMessage = ScheduleRequest | ScheduleEvent | SchedulesLoaded
 
-/** What a thread provides for schedules. Most threads never have any, so their code is loaded on demand. */
+/** A thread's services for schedules. Most threads never have any, so their code is loaded on demand. */
 export interface ScheduleSupport extends Pick<SchedulesOptions, 'zones' | 'events'> {
   readonly loaded: () => typeof Schedules | undefined
-  /** Never rejects. If the code cannot be loaded, it logs the reason. */
+  /** Logs the reason if the code cannot be loaded. */
   readonly load: () => Promise<void>
 }
 
@@ -320,15 +320,21 @@ export abstract class Pending implements RowsWatcher {
     const Loaded = support.loaded()
     if (Loaded === undefined && !this.#hasLoadedSchedules) {
       this.#hasLoadedSchedules = true
-      out.effect({ run: post => void support.load().then(() => post<SchedulesLoaded>({ kind: 'schedules-loaded' })) })
+      out.effect({
+        run: post => {
+          const done = (): void => post<SchedulesLoaded>({ kind: 'schedules-loaded' })
+          support.load().then(done, done)
+        }
+      })
     }
     if (Loaded === undefined || this.term === 0 || replica.role !== 'leader' || !replica.established) return undefined
-    return this.#schedules ??= new Loaded({
+    this.#schedules ??= new Loaded({
       ...support,
       ...{ replica, reads, share, busy, space },
       store: () => this.store ?? noStore,
       runs: this.scheduleRuns()
     })
+    return this.#schedules
   }
 
   #stopSchedules (out: Outbox): void {

@@ -23,7 +23,7 @@ export interface Position {
   readonly sinceMs: number
 }
 
-/** What becomes of a schedule that is due. */
+/** The next change of a schedule that is due. */
 export interface Step {
   /** The tick that runs, unless the overlap policy drops it; undefined if none runs. */
   readonly tickMs: number | undefined

@@ -291,7 +291,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * @param name  1 to 200 bytes, unique in the partition
    *
    * @example
-   * await delayed.setSchedule('report', { topic: 'reports', value: 'go' }, { cron: '0 9 * * *', timeZone: 'Asia/Tokyo' })
+   * const timing = { cron: '0 9 * * *', timeZone: 'Europe/Berlin' }
+   * await delayed.setSchedule('report', { topic: 'reports', value: 'go' }, timing)
    */
   async setSchedule (
     name: string,

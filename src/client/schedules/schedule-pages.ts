@@ -1,4 +1,4 @@
-/** What the clients for the schedules of messages and of jobs share. */
+/** Reads the responses of the schedule APIs, for topics and for tubes. */
 import { localTime } from '../../base/timing/zones.ts'
 import { schedulesLevel } from '../../base/versions.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'

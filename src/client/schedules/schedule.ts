@@ -19,7 +19,7 @@ export interface Schedule {
   readonly nextRuns: readonly ScheduleTick[]
   /** The tick that ran last, with the offset of its message; null if none has run yet. */
   readonly lastRun: (ScheduleTick & { readonly offset: number }) | null
-  /** How many ticks did not run. Of each outage, a cron schedule counts at most 1,000. */
+  /** How many ticks did not run. A cron schedule counts at most 1,000 for each outage. */
   readonly droppedTicks: number
   /** The size of the message. */
   readonly bytes: number

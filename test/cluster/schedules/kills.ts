@@ -34,7 +34,8 @@ export async function killAmongSchedules (stage: Stage): Promise<string> {
   await using topic = await stage.createTopic('ticks', 3)
   const brokers = stage.cluster.addresses.map(address => parseAddress(address)!)
   const cluster = new Cluster({ brokers, timeoutMs: 60_000, responseTimeoutMs: 10_000 })
-  using _closing = { [Symbol.dispose]: () => cluster.close() }
+  using stack = new DisposableStack()
+  stack.defer(() => cluster.close())
   const jobs = new JobClient(cluster)
   const deploy = async (name: string): Promise<[Schedule, JobSchedule]> => {
     const message = { topic: topic.name, partition: Number(name.slice(1)) % topic.partitions, value: name }

@@ -163,6 +163,11 @@ const scheduleCases = [
       needs: ['Tube Write'],
       prepare: prepareSchedules,
       request: ({ name }) => ({ tube: name, name, timing, value, ttrMs: 1 })
+    },
+    'in place of that of another tube': {
+      needs: ['Tube Write', 'Tube Delete'],
+      prepare: async scene => await scene.jobSchedules(timing, '-old'),
+      request: ({ name }) => ({ tube: name, name, timing, value, ttrMs: 1 })
     }
   }),
   ...casesOf('scheduleDelete', {

@@ -107,10 +107,10 @@ export class Scene {
     return { ...this.inside, jobId: await found(async () => (await this.admin.call(apis.jobPut, 1, { jobs })).ids[1]) }
   }
 
-  /** Gives both tubes a schedule with the tube's name, and returns the covered one. */
-  async jobSchedules (timing: Timing): Promise<Target> {
+  /** Stores a schedule with the name of each tube, in the tube that has this suffix. Returns the covered tube. */
+  async jobSchedules (timing: Timing, suffix = ''): Promise<Target> {
     for (const { name } of [this.inside, this.outside]) {
-      const request = { name, tube: name, timing, value: new Uint8Array(1), ttrMs: 1 }
+      const request = { name, tube: name + suffix, timing, value: new Uint8Array(1), ttrMs: 1 }
       await found(async () => (await this.admin.call(apis.scheduleSet, 0, request)).schedules[0])
     }
     return this.inside

@@ -1,4 +1,4 @@
-/** What differs between the schedules of messages and those of jobs: what a tick stores, and who may change them. */
+/** The differences between the schedules of messages and those of jobs: the form of a run, and the rights. */
 import type { Operation } from '../../../base/domain/acl.ts'
 import type { Offset } from '../../../base/domain/ids.ts'
 import type { Timing } from '../../../base/timing/timing.ts'

@@ -47,7 +47,8 @@ export class ScheduleTable {
     return this.#byDue.first
   }
   get sortedNames (): readonly string[] {
-    return this.#sortedNames ??= [...this.#byName.keys()].sort()
+    this.#sortedNames ??= [...this.#byName.keys()].sort()
+    return this.#sortedNames
   }
 
   /** Finds the schedules that earlier leaders have stored. */

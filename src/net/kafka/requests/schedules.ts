@@ -50,7 +50,7 @@ function ask (
   if (featureLevel < schedulesLevel) {
     exchange.respond({
       errorCode: ErrorCode.UNSUPPORTED_VERSION,
-      errorMessage: `schedules need feature level ${schedulesLevel}, but the cluster is at level ${featureLevel}: ` +
+      errorMessage: `schedules need feature level ${schedulesLevel}, and the cluster is at ${featureLevel}: ` +
         'upgrade all its brokers'
     })
     return true

@@ -4,6 +4,7 @@ import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { schedulesLevel } from '../../../../src/base/versions.ts'
 import { handleJobChildren, handleJobWait } from '../../../../src/net/kafka/requests/job-statuses.ts'
 import { handleJobFinish, handleJobLimits, handleJobPut } from '../../../../src/net/kafka/requests/jobs.ts'
+import { handleScheduleList, handleScheduleSet } from '../../../../src/net/kafka/requests/schedules.ts'
 
 type Handler = (exchange: never, request: never, context: never) => boolean
 
@@ -37,7 +38,9 @@ t.test('below the feature level, the error names it', async t => {
     [handleJobFinish, { jobs: [{ ...finished, value: body }] }],
     [handleJobWait, wait],
     [handleJobChildren, { parents: [1], after: 0, limit: 1 }],
-    [handleJobLimits, { tube: 'a', concurrency: 1 }]
+    [handleJobLimits, { tube: 'a', concurrency: 1 }],
+    [handleScheduleSet, { topic: 'a' }],
+    [handleScheduleList, { topic: '' }]
   ] as const
   for (const [handler, request] of requests) {
     const expected = { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: /level 13, and the cluster is at 12/ }
