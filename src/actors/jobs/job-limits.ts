@@ -8,7 +8,7 @@ export interface JobLimits {
   readonly reservationsMax: number
   /** The maximum number of tubes with limits. */
   readonly limitedTubesMax: number
-  /** The maximum number of keys with unfinished jobs, counted once for each tube. Each takes about 500 bytes. */
+  /** The maximum number of keys with unfinished jobs, counted once for each tube. Each takes about 650 bytes. */
   readonly keysMax: number
   /** Statistics are kept for at least this many jobs. */
   readonly historiesMax: number

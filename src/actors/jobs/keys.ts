@@ -13,7 +13,7 @@ import { copied, type IndexHeap } from '../../base/collections/index-heap.ts'
 import { Numbered } from '../../base/collections/numbered.ts'
 import type { KeyCounts } from './messages.ts'
 
-/** One key of one tube. It exists while it has unfinished jobs, and takes about 500 bytes. */
+/** One key of one tube. It exists while it has unfinished jobs, and takes about 650 bytes. */
 class Key implements HeapItem {
   readonly name: string
   readonly number: number

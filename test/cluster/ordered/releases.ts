@@ -26,7 +26,7 @@ class Group {
 
 export async function releaseAmongProducers (stage: Stage): Promise<string> {
   const wanted = Math.ceil(stage.options.messages / messagesPerRelease)
-  await using _ = await stage.createTopic(topic, 1)
+  await using created = await stage.createTopic(topic, 1)
   await using first = new RingMQ({ brokers: stage.cluster.addresses })
   await using second = new RingMQ({ brokers: stage.cluster.addresses })
   const producers = [first.orderedProducer(), second.orderedProducer()]
@@ -73,7 +73,7 @@ export async function releaseAmongProducers (stage: Stage): Promise<string> {
   const note = (error: Error): number => problems.push(error.message)
 
   await sendToAll()
-  await first.admin().addPartitions(topic, 3)
+  await first.admin().addPartitions(topic, created.partitions + 2)
   await stage.cluster.isHealthy(topic, 60_000)
   second.consumer({ group: topic, topics: [topic], commit: 'manual' }).run(async (messages, { commit }) => {
     for (const { key, value } of messages) {
