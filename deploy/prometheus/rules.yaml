@@ -107,7 +107,7 @@ groups:
           severity: warning
         annotations:
           summary: A ready job has waited more than 5 min in a tube that is not paused
-          description: The workers are gone or too slow. Start more of them.
+          description: Start more workers, unless "ringmq jobs limit TUBE" shows that a limit holds the jobs back.
       - alert: RingMQDeadLetters
         expr: increase(ringmq_dead_letters_total[15m]) > 0
         labels:

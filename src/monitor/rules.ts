@@ -179,7 +179,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       resource: 'tube',
       reporter: 'leader',
       condition: `A ready job has waited more than ${span(jobWait)} in a tube that is not paused`,
-      remedy: 'The workers are gone or too slow. Start more of them.',
+      remedy: 'Start more workers, unless "ringmq jobs limit TUBE" shows that a limit holds the jobs back.',
       forMs: 0,
       promql: `max by (job, tube) (ringmq_tube_oldest_ready_seconds > ${jobWait} and ringmq_tube_paused == 0)`,
       check: above('tube.oldestReady', jobWait, (sample, tube) => sample.get('isPaused.tube', tube) === 0),
