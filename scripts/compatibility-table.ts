@@ -5,7 +5,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { type Recorded, readRecorded } from '../test/clients/compatibility/recorded.ts'
-import { type Tables, withTables } from './marked-tables.ts'
+import { markdownTable, type Tables, withTables } from './marked-tables.ts'
 
 export const page = 'docs/reference/compatibility.md'
 
@@ -27,7 +27,7 @@ function clientTable (): string {
   const rows = ofKafka.map((
     { title, language, version, checks }
   ) => [title, language, version, ...Object.values(abilities).map(pattern => result(checks, pattern))])
-  return table(['client', 'language', 'version', ...Object.keys(abilities)], rows)
+  return markdownTable(['client', 'language', 'version', ...Object.keys(abilities)], rows)
 }
 
 /** Nothing if there was no check. */
@@ -42,17 +42,14 @@ function apiTable (): string {
   const rows = names.map(
     name => [`[\`${name}\`](protocol.md#${name.toLowerCase()})`, ...ofKafka.map(({ requests }) => requests[name] ?? '')]
   )
-  return table(['API', ...ofKafka.map(({ title, version }) => `${title} ${version.split(' ')[0]}`)], rows)
+  return markdownTable(['API', ...ofKafka.map(({ title, version }) => `${title} ${version.split(' ')[0]}`)], rows)
 }
 
 function jobTable (): string {
   const checks = [...new Set(ofJobs.flatMap(({ checks }) => Object.keys(checks)))].sort()
   const rows = ofJobs.map(({ title, language, version, checks }) => [title, language, version, result(checks)])
-  return `${table(['client', 'language', 'version', 'result'], rows)}\n\nChecks run: ${checks.join('; ')}.`
+  return `${markdownTable(['client', 'language', 'version', 'result'], rows)}\n\nChecks run: ${checks.join('; ')}.`
 }
-
-const table = (heads: readonly string[], rows: ReadonlyArray<readonly string[]>): string =>
-  [heads, heads.map(() => '---'), ...rows].map(cells => `| ${cells.join(' | ')} |`).join('\n')
 
 const tables: Tables = { clients: clientTable, APIs: apiTable, 'clients of beanstalkd': jobTable }
 

@@ -6,6 +6,7 @@ import { page as httpApiPage, pageWithRoutes } from './http-api-table.ts'
 import { monitoringFiles } from './monitoring/files.ts'
 import { page as protocolPage, pageWithTables } from './protocol-table.ts'
 import { folder, referencePages } from './reference/pages.ts'
+import { command as tablesCommand, tablesByPage, withSourceTables } from './source-tables/pages.ts'
 
 const reference = referencePages()
 const pages: ReadonlyArray<readonly [page: string, current: (text: string) => string, command: string]> = [
@@ -13,6 +14,9 @@ const pages: ReadonlyArray<readonly [page: string, current: (text: string) => st
   [protocolPage, pageWithTables, 'npm run docs:protocol'],
   [httpApiPage, pageWithRoutes, 'npm run docs:http-api'],
   [compatibilityPage, pageWithRecorded, 'npm run docs:compatibility'],
+  ...Object.keys(tablesByPage).map(page =>
+    [page, (text: string) => withSourceTables(page, text), tablesCommand] as const
+  ),
   ...[...monitoringFiles()].map(([path, text]) => [path, () => text, 'npm run deploy:monitoring'] as const),
   // A page that nothing writes any more should be gone.
   ...[...new Set([...reference.keys(), ...globSync(`${folder}/*.md`)])].map(page =>

@@ -12,3 +12,7 @@ export function withTables (page: string, command: string, tables: Tables, text:
   }
   return text
 }
+
+export const markdownTable = (heads: readonly string[], rows: ReadonlyArray<readonly string[]>): string =>
+  [heads, heads.map(() => '---'), ...rows]
+    .map(cells => `| ${cells.map(cell => cell.replaceAll('|', '\\|')).join(' | ')} |`).join('\n')

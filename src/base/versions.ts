@@ -68,19 +68,21 @@ export const schedulesLevel = 13
 /** The level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
-/** The features that each level introduced. */
+/** The features that each level introduced, for docs/operations/upgrade.md. */
 export const featureLevels: Readonly<Record<number, string>> = {
   1: 'replicated partitions, a metadata log with brokers, assignments and reassignments',
-  2: 'consumer groups in the partitions of an internal topic',
+  2: 'consumer groups stored in `__consumer_offsets`',
   3: 'delayed and half messages',
   4: 'jobs',
   5: 'transactions',
   6: 'ordered messages',
   7: 'deduplication of messages',
   8: 'postponed jobs, and a count of the crashes of each job',
-  9: 'log compaction, log-append timestamps, and replication throttles',
-  10: 'users, ACLs, quotas and several listeners',
+  9: 'compaction, replication throttles, `LogAppendTime`, `uncompressed`, and a `min.insync.replicas` above the ' +
+    'replica count',
+  10: 'users, ACLs, quotas, and further Kafka listeners in a cluster',
   11: 'journals, through which partitions share their syncs',
-  12: 'the console, the HTTP API and alerts',
-  13: 'schedules, conditions and chains, results and flows of jobs, limits of tubes'
+  12: 'the console, the HTTP API and silences of alerts',
+  13: 'schedules; conditions, priorities and compression of delayed messages; results, stored errors, flows, keys ' +
+    'and limits of jobs; the release of ordered slots'
 }

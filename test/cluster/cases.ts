@@ -163,7 +163,7 @@ export const cases: Readonly<Record<string, Case>> = {
     }
   },
   'slow-election': {
-    about: 'a leader stands still while votes on the disks of the two others take longer than an election timeout',
+    about: 'SIGSTOP of a leader, while saving a vote takes the others longer than an election timeout',
     needs: 'three brokers',
     flush: 'always',
     run: async round => {
@@ -191,7 +191,7 @@ export const cases: Readonly<Record<string, Case>> = {
     run: async round => await eraseOne(round, false)
   },
   'erased-and-down': {
-    about: 'the same while another one is down',
+    about: 'a broker comes back with an empty disk while another one is down',
     needs: 'three brokers',
     run: async round => await eraseOne(round, true)
   },
@@ -217,7 +217,7 @@ export const cases: Readonly<Record<string, Case>> = {
     }
   },
   'rolled-back': {
-    about: 'every disk goes back to an earlier state: the checker must find it, or it finds nothing',
+    about: 'every disk goes back to an earlier state: the checker must report the loss',
     mustFail: true,
     run: async round => {
       const { cluster } = round
@@ -246,7 +246,7 @@ export const cases: Readonly<Record<string, Case>> = {
     }
   },
   endure: {
-    about: 'faults that no process dies of, for nearly half an hour in a long run: what memory becomes of that',
+    about: 'half an hour of faults that end no process, to show how memory grows',
     faultsMs: 1_700_000,
     run: async round => {
       const names = ['pause', 'partition-one', 'partition-leader', 'one-way', 'slow-disk', 'slow-election'].filter(

@@ -2,7 +2,7 @@
 import type { TubeCounts } from '../../actors/jobs/messages.ts'
 import { escapedLabel, metricHead } from './metric-text.ts'
 
-interface TubeMetric {
+export interface TubeMetric {
   readonly name: string
   readonly help: string
   readonly type?: 'counter'
@@ -11,7 +11,7 @@ interface TubeMetric {
 }
 
 /** The counters restart from zero when another broker leads the queue. */
-const tubeMetrics: readonly TubeMetric[] = [
+export const tubeMetrics: readonly TubeMetric[] = [
   { name: 'ready', help: 'Jobs that wait for a worker', value: ({ ready }) => ready },
   { name: 'delayed', help: 'Jobs that are not due yet', value: ({ delayed }) => delayed },
   { name: 'reserved', help: 'Jobs that a worker has reserved', value: ({ reserved }) => reserved },

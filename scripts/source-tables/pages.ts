@@ -1,0 +1,78 @@
+/** Writes the tables and figures that the manual takes from the source, between their marks. */
+import { globSync, readFileSync, writeFileSync } from 'node:fs'
+import { basename } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { metricList } from '../../src/base/metrics/metrics.ts'
+import { topicMetricList } from '../../src/base/metrics/topic-metrics.ts'
+import { featureLevels } from '../../src/base/versions.ts'
+import { buildProgram } from '../../src/cli/program.ts'
+import { tubeMetrics } from '../../src/net/http/tube-lines.ts'
+import { cases } from '../../test/cluster/cases.ts'
+import { compactionCases } from '../../test/cluster/compaction/cases.ts'
+import { delayedCases } from '../../test/cluster/delayed/cases.ts'
+import { markdownTable, type Tables, withTables } from '../marked-tables.ts'
+import { actorMessageTables } from './actor-messages.ts'
+import { figuresOf } from './header-comments.ts'
+
+export const command = 'npm run docs:tables'
+
+function commandTable (): string {
+  const rows = buildProgram().commands.flatMap(group =>
+    group.commands.length === 0
+      ? [[`\`${group.name()}\``, group.description()]]
+      : group.commands.map(each => [`\`${group.name()} ${each.name()}\``, each.description()])
+  )
+  return markdownTable(['command', 'purpose'], rows)
+}
+
+function metricTable (): string {
+  const ofTubes = tubeMetrics.map(({ name, help, type = 'gauge' }) => ({ name: `tube_${name}`, help, kind: type }))
+  const rows = [...metricList, ...topicMetricList, ...ofTubes]
+    .map(({ name, kind, help }) => [`\`ringmq_${name}\``, kind, help])
+  return markdownTable(['metric', 'type', 'meaning'], rows)
+}
+
+function caseTable (): string {
+  const all = Object.entries({ ...cases, ...delayedCases, ...compactionCases })
+  return markdownTable(['case', 'fault'], all.map(([name, { about }]) => [`\`${name}\``, about]))
+}
+
+const decisionList = (): string =>
+  globSync('docs/internals/decisions/0*.md').sort()
+    .map(path => readFileSync(path, 'utf8').replace(/^# (\d+\.) (.*)[^]*/, `$1 [$2](${basename(path)})`)).join('\n')
+
+export const tablesByPage: Readonly<Record<string, Tables>> = {
+  'docs/operations/upgrade.md': { levels: () => markdownTable(['level', 'adds'], Object.entries(featureLevels)) },
+  'docs/reference/commands.md': { commands: commandTable },
+  'docs/reference/metrics.md': { metrics: metricTable },
+  'docs/reference/protocol.md': figuresOf('src/net/peers/frames.ts', 'src/raft/wire.ts'),
+  'docs/internals/actors.md': { messages: actorMessageTables },
+  'docs/internals/compaction.md': figuresOf('src/actors/partition/compaction-bounds.ts'),
+  'docs/internals/decisions/README.md': { decisions: decisionList },
+  'docs/internals/raft.md': figuresOf('src/raft/follower.ts', 'src/raft/progress.ts', 'src/raft/membership.ts'),
+  'docs/internals/storage.md': figuresOf(
+    'src/record/record-batch.ts',
+    'src/log/checkpoint.ts',
+    'src/disk/checked-file.ts',
+    'src/disk/hard-state-store.ts',
+    'src/pending/entries.ts',
+    'src/pending/entry-notes.ts',
+    'src/pending/body.ts',
+    'src/pending/packs.ts',
+    'src/pending/rows-file.ts',
+    'src/record/transaction-marker.ts',
+    'src/record/control-record.ts',
+    'src/log/journal/journal-format.ts'
+  ),
+  'docs/internals/testing.md': { cases: caseTable }
+}
+
+/** Returns the page's text with the present tables in it. */
+export const withSourceTables = (page: string, text: string): string =>
+  withTables(page, command, tablesByPage[page]!, text)
+
+if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
+  const pages = Object.keys(tablesByPage)
+  for (const page of pages) writeFileSync(page, withSourceTables(page, readFileSync(page, 'utf8')))
+  console.log(`${pages.length} pages hold tables from the source`)
+}
