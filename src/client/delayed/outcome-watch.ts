@@ -57,7 +57,8 @@ interface Partition {
 const watchedBytesMax = 256 * 2 ** 20
 /** The memory that a message takes, without its idempotency key. */
 const messageBytes = 100
-const queriedMax = 1000
+/** A leader delivers up to 2,000 messages between two requests, so a smaller batch would fall behind a backlog. */
+const queriedMax = 5000
 /** The pause after a request that has left no work behind, and the time that a message waits for others to join it. */
 const pauseMs = 100
 const failurePauseMs = 1000

@@ -10,7 +10,7 @@ import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../until.ts'
 import { leaderResponse, serveApis, topicId, valuesOf } from '../kit.ts'
 
-t.jobs = 5
+t.jobs = 6
 
 const message = { topic: 'orders', value: '' }
 const waiting = (dueMs: number): object => ({ state: PendingStatus.waiting, dueMs })
@@ -80,6 +80,23 @@ t.test('each message of the producer is reported once, with its outcome', async 
   t.throws(() => client.delayedProducer({ onOutcome: 'log' as never }), { code: 'INVALID_ARGUMENT' })
 })
 
+t.test('replaced, expired and released messages are reported as such', async t => {
+  const broker = await openBroker(t, { clock: 'manual' })
+  const states = new Map<string, string>()
+  const delayed = connect(t, broker.address).delayedProducer({ onOutcome: ({ id, state }) => states.set(id, state) })
+  const sent = [
+    await delayed.produceDelayedAfter(message, '1h', { ownId: 'debounced', replace: true }),
+    await delayed.produceDelayedAfter(message, '1h', { ownId: 'debounced', replace: true }),
+    await delayed.produceDelayedAfter(message, 0, { ownId: 'forgotten', hold: '1h' }),
+    await delayed.produceDelayedAfter(message, 0, { ownId: 'released', hold: '1h' })
+  ]
+  await delayed.release(sent[3]!.id)
+  await until(() => states.size === 2)
+  await broker.clock.advance('1h')
+  await until(() => states.size === 4)
+  t.same(sent.map(({ id }) => states.get(id)), ['replaced', 'delivered', 'expired', 'delivered'])
+})
+
 t.test('an outage beyond the timeout and a topic that is briefly unknown only delay the report', async t => {
   const failures = ['end', ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION] as const
   let startedMs: number | undefined
@@ -94,26 +111,27 @@ t.test('an outage beyond the timeout and a topic that is briefly unknown only de
 })
 
 t.test('the client follows a backlog in order, with bounded requests, past a message that is stuck', async t => {
-  const count = 2500
+  const count = 6000
+  const sent: Array<{ id: string }> = []
   const requests: number[][] = []
   let deliveredEnd = 0
   const address = await serveQueries(t, offsets => {
+    if (sent.length < count) return offsets.map(() => ({ errorCode: ErrorCode.KAFKA_STORAGE_ERROR }))
     requests.push(offsets)
     const rows = offsets.map(offset => offset > 0 && offset < deliveredEnd ? delivered : waiting(1))
-    deliveredEnd += 400
+    deliveredEnd += 2000
     return rows
   })
   const ids: string[] = []
   const delayed = connect(t, address).delayedProducer({ onOutcome: ({ id }) => ids.push(id) })
-  const sent: Array<{ id: string }> = []
   // The fake broker reads only small requests.
   while (sent.length < count) {
     sent.push(...await Promise.all(Array.from({ length: 500 }, async () => await delayed.produceDelayed(message, 1))))
   }
   await until(() => ids.length >= count - 1)
-  t.same(ids, sent.slice(1).map(({ id }) => id))
-  t.ok(requests.every(({ length }) => length <= 1000))
-  t.ok(requests.length <= 20, `${requests.length} requests`)
+  t.ok(ids.join() === sent.slice(1).map(({ id }) => id).join(), 'in order, and once each')
+  t.ok(requests.every(({ length }) => length <= 5000))
+  t.ok(requests.filter(({ length }) => length > 1).length <= 5, 'each request takes all that are delivered')
 })
 
 t.test('a full watch rejects a message before it is sent, until an outcome has made space', async t => {
