@@ -13,6 +13,7 @@ import { shareAmongTenants } from '../jobs/tenants.ts'
 import { killLeadersOfGroups } from '../ordered/kills.ts'
 import { killAmongSchedules } from '../schedules/kills.ts'
 import { releaseAmongProducers } from '../ordered/releases.ts'
+import { raceSignals } from './races.ts'
 import { Stage } from './stage.ts'
 
 export interface DelayedCase {
@@ -42,6 +43,12 @@ export const delayedCases: Readonly<Record<string, DelayedCase>> = {
     about: 'delayed messages are cancelled when they become due, and now and then a leader is killed',
     needs: 'three brokers',
     show: raceCancels
+  },
+  'delayed-races': {
+    about: 'cancels, replacements and releases by header race with due times, also in transactions, under kills',
+    needs: 'three brokers',
+    follows: 'delayed-cancels',
+    show: raceSignals
   },
   'delayed-full-disk': {
     about: 'the disks of one broker and then of all are full while delayed messages become due',

@@ -85,10 +85,14 @@ export class Stage implements AsyncDisposable {
     return least + this.below(most - least + 1)
   }
 
-  async createTopic (name: string, partitions = defaultPartitions): Promise<Topic> {
+  async createTopic (
+    name: string,
+    partitions = defaultPartitions,
+    config: Record<string, string> = {}
+  ): Promise<Topic> {
     const { addresses, nodes } = this.cluster
     const client = new ClusterClient({ addresses, answerMs: 10_000 })
-    await client.createTopic(name, partitions, Math.min(3, nodes.length))
+    await client.createTopic(name, partitions, Math.min(3, nodes.length), config)
     await client.close()
     await this.cluster.isHealthy(name, healthyMsMax)
     const topic = new Topic(name, partitions, addresses)
