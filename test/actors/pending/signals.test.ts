@@ -39,7 +39,9 @@ async function failOver (cluster: PartitionCluster, leader: Replying): Promise<R
 t.test('the signals of a batch act in order, also across turns, and leave no rows', async t => {
   const { turnMax } = signalLimits
   signalLimits.turnMax = 2
-  t.teardown(() => void (signalLimits.turnMax = turnMax))
+  t.teardown(() => {
+    signalLimits.turnMax = turnMax
+  })
   const { cluster, leader } = await setUp()
   const offsets = await put(
     cluster,

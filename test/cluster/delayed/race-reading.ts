@@ -46,7 +46,9 @@ export function readInOrder (sent: readonly Sent[], events: readonly LogEvent[])
   const storedAt = new Map<number, number>()
   /** For each message without a delay, the number of records that must still come. */
   const missing = new Map<number, number>()
-  const count = (number: number, more: number): void => void missing.set(number, (missing.get(number) ?? 0) + more)
+  const count = (number: number, more: number): void => {
+    missing.set(number, (missing.get(number) ?? 0) + more)
+  }
 
   const pendingOwner = (key: string): number | undefined => {
     const fate = fates.get(owners.get(key) ?? -1)

@@ -94,10 +94,12 @@ export class RaceSender implements AsyncDisposable {
   }
 
   #recordOf (number: number): MessageToSend {
-    const { key, delayMs, holdMs, claim, signal, isSilent = false } = this.sent[number]!
+    const { key, sentMs, delayMs, holdMs, claim, signal, isSilent = false } = this.sent[number]!
     const headers: Record<string, string> = {}
-    if (delayMs !== undefined) headers['ringmq-delay-ms'] = String(delayMs)
-    if (holdMs !== undefined) headers['ringmq-delay-hold-ms'] = String(holdMs)
+    if (holdMs !== undefined) {
+      headers['ringmq-delay-hold-ms'] = String(holdMs)
+      headers['ringmq-delay-ms'] = String(delayMs ?? 0)
+    } else if (delayMs !== undefined) headers['ringmq-deliver-at'] = String(sentMs + delayMs)
     for (const name of [claim, signal]) if (name !== undefined) headers[`ringmq-delay-${name}`] = key
     return { topic: this.#topic, key, value: isSilent ? null : String(number), headers }
   }

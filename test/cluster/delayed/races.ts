@@ -21,6 +21,8 @@ const runningMax = 3000
 const laterMs = [300, 600] as const
 /** When a signal is sent, relative to its target's due time. */
 const signalMs = [-40, 10] as const
+/** When a delayed signal is due, relative to its target: so close that they often share a delivery. */
+const chainMs = [-2, 1] as const
 /** One in so many messages is in a transaction. */
 const transactsEvery = 6
 const problemsMax = 20
@@ -49,7 +51,9 @@ export async function raceSignals (stage: Stage): Promise<string> {
   const fates = await checkLogs(stage, topic, sender)
   const counts = Object.entries(Object.groupBy(fates, fate => fate)).map(([fate, all]) => `${all.length} ${fate}`)
   return `${count - sender.uncertainKeys.size} of ${count} races equal a sequential reading of each replica's log, ` +
-    `the others had a failed call; ${stage.faults - faults} kills; ${sender.inTransactions} of ${sender.sent.length} ` +
+    `${sender.uncertainKeys.size} had a failed call; ${
+      stage.faults - faults
+    } kills; ${sender.inTransactions} of ${sender.sent.length} ` +
     `messages in transactions; ${counts.sort().join(', ')}`
 }
 
@@ -58,17 +62,18 @@ async function race (stage: Stage, sender: RaceSender, key: string): Promise<voi
     await sender.send({ key, ...message }, stage.below(transactsEvery) === 0)
   const afterMs = stage.between(...laterMs)
   const isHeld = stage.below(3) === 0
-  const dueMs = performance.now() + afterMs
-  const untilDueMs = (): number => Math.max(0, Math.round(dueMs - performance.now()) + stage.between(...signalMs))
+  const dueMs = Date.now() + afterMs
+  const untilDueMs = ([least, most]: readonly [number, number]): number =>
+    Math.max(0, dueMs - Date.now() + stage.between(least, most))
   if (!await send({ claim: 'id', ...isHeld ? { holdMs: afterMs, delayMs: stage.below(20) } : { delayMs: afterMs } })) {
     return
   }
   const one = async (): Promise<void> => {
     const signal = isHeld && stage.below(4) > 0 ? 'release' : 'cancel'
     const kind = stage.below(5)
-    if (kind === 0) return void await send({ signal, delayMs: untilDueMs() })
-    await pause(untilDueMs())
-    if (kind > 2) await send({ signal, isSilent: kind === 3 })
+    if (kind > 0) await pause(untilDueMs(signalMs))
+    if (kind === 0) await send({ signal, delayMs: untilDueMs(chainMs) })
+    else if (kind > 2) await send({ signal, isSilent: kind === 3 })
     else await send({ claim: 'replace', delayMs: stage.below(20), ...isHeld && { holdMs: stage.below(40) } })
   }
   await Promise.all(stage.below(3) === 0 ? [one(), one()] : [one()])
