@@ -12,6 +12,7 @@ interface Queued {
 const transactionalIds = ['races-1', 'races-2', 'races-3']
 /** How long a transaction stays open after its messages are stored. */
 const openMsMax = 40
+const latencyMsMax = 1000
 const abortsEvery = 4
 const meantAbort = new Error('this transaction is meant to abort')
 
@@ -22,6 +23,8 @@ export class RaceSender implements AsyncDisposable {
   /** The keys of messages whose calls have failed, so that their places in the log are unknown. */
   readonly uncertainKeys = new Set<string>()
   inTransactions = 0
+  /** A moving average of the time that it takes to store a message. */
+  latencyMs = 0
   readonly #stage: Stage
   readonly #topic: string
   readonly #client: RingMQ
@@ -83,6 +86,7 @@ export class RaceSender implements AsyncDisposable {
   async #note (number: number, sending: Promise<SentMessage>): Promise<boolean> {
     try {
       const { partition, offset } = await sending
+      this.latencyMs += (Math.min(latencyMsMax, Date.now() - this.sent[number]!.sentMs) - this.latencyMs) / 100
       if (!this.acknowledged.has(partition)) this.acknowledged.set(partition, new Map())
       this.acknowledged.get(partition)!.set(offset, number)
       return true

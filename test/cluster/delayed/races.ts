@@ -60,7 +60,9 @@ export async function raceSignals (stage: Stage): Promise<string> {
 async function race (stage: Stage, sender: RaceSender, key: string): Promise<void> {
   const send = async (message: Omit<Sent, 'sentMs' | 'key'>): Promise<boolean> =>
     await sender.send({ key, ...message }, stage.below(transactsEvery) === 0)
-  const afterMs = stage.between(...laterMs)
+  // On a busy machine, targets are due later and signals are sent earlier, so that they still meet.
+  const latencyMs = Math.ceil(sender.latencyMs)
+  const afterMs = stage.between(...laterMs) + 3 * latencyMs
   const isHeld = stage.below(3) === 0
   const dueMs = Date.now() + afterMs
   const untilDueMs = ([least, most]: readonly [number, number]): number =>
@@ -71,7 +73,7 @@ async function race (stage: Stage, sender: RaceSender, key: string): Promise<voi
   const one = async (): Promise<void> => {
     const signal = isHeld && stage.below(4) > 0 ? 'release' : 'cancel'
     const kind = stage.below(5)
-    if (kind > 0) await pause(untilDueMs(signalMs))
+    if (kind > 0) await pause(untilDueMs([signalMs[0] - latencyMs, signalMs[1]]))
     if (kind === 0) await send({ signal, delayMs: untilDueMs(chainMs) })
     else if (kind > 2) await send({ signal, isSilent: kind === 3 })
     else await send({ claim: 'replace', delayMs: stage.below(20), ...isHeld && { holdMs: stage.below(40) } })
