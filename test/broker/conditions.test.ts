@@ -105,3 +105,43 @@ t.test('a compacted topic refuses signals, and cannot take one for a tombstone',
   await t.rejects(delayed.produceDelayedAfter(tombstone, 0, { cancel: 'a' }), { code: 'POLICY_VIOLATION' })
   t.same(await valuesOf('compacted'), [])
 })
+
+t.test('a message with a signal is stored in a deduplicating topic, and remembered', async t => {
+  const topic = 'deduplicated'
+  await createTopic(raw, topic, 1, { 'ringmq.delay': 'true', 'ringmq.dedup': 'id' })
+  const { id } = await delayed.produceDelayedAfter({ topic, value: 'expired' }, '1h', { ownId: 'a' })
+  const [producer, timestamp] = [client.producer(), broker.clock.now]
+  await producer.send({ topic, timestamp, value: 'paid', headers: { 'ringmq-id': '1', 'ringmq-delay-cancel': 'a' } })
+  await producer.send({ topic, timestamp, value: 'paid again', headers: { 'ringmq-id': '1' } })
+  t.match(await delayed.query(id), { state: 'cancelled' })
+  t.same(await valuesOf(topic), ['paid'])
+})
+
+t.test('ordered messages signal within their group', async t => {
+  const topic = 'ordered'
+  await createTopic(raw, topic, 4, { 'ringmq.delay': 'true' })
+  const send = async (value: string, headers: Record<string, string>): Promise<number> => {
+    const message = { topic, value, headers, timestamp: broker.clock.now }
+    return (await client.orderedProducer().sendOrdered({ orderKey: 'order-17', message })).partition
+  }
+  const partition = await send('expired', { 'ringmq-delay-ms': '60000', 'ringmq-delay-id': 'a' })
+  await send('paid', { 'ringmq-delay-cancel': 'a' })
+  await broker.clock.advance('1m')
+  t.same(await valuesOf(topic, partition), ['paid'])
+})
+
+t.test('metrics count replacements, expiries and signals without a target', async t => {
+  const topic = 'counted'
+  const names = ['signals_total', 'signals_unmatched_total', 'pending_replaced_total', 'pending_expired_total']
+  const counts = async (): Promise<number[]> => {
+    const page = await (await fetch(`http://${broker.address}/metrics`)).text()
+    return names.map(name => Number(new RegExp(`^ringmq_${name} (\\d+)$`, 'm').exec(page)![1]))
+  }
+  const before = await counts()
+  for (const value of ['old', 'new']) {
+    await delayed.produceDelayedAfter({ topic, value }, 0, { ownId: 'a', replace: true, hold: '1m' })
+  }
+  await delayed.produceDelayedAfter({ topic, value: 'lost' }, '1s', { release: 'misspelt' })
+  await broker.clock.advance('1m')
+  t.same((await counts()).map((count, index) => count - before[index]!), [3, 1, 1, 1])
+})

@@ -1840,6 +1840,45 @@ export const responses: readonly GoldenResponse[] = [
       00 00 00`)
   },
   {
+    api: apis.delayedRelease,
+    version: 0,
+    correlationId: 24,
+    message: {
+      throttleTimeMs: 0,
+      topics: [{
+        name: '',
+        topicId,
+        partitions: [{
+          index: 3,
+          errorCode: 0,
+          errorMessage: null,
+          messages: [{
+            errorCode: 51,
+            offset: 7,
+            ownId: 'o',
+            state: 8,
+            dueMs: 9,
+            attempts: 0,
+            bytes: 12,
+            deliveredOffset: -1,
+            priority: 5,
+            afterReleaseMs: 6,
+            cancels: '',
+            releases: 'b',
+            awaitsTransaction: true
+          }]
+        }]
+      }]
+    },
+    frame: frame(`
+      00000018 00 00000000
+      02 01 00112233445566778899aabbccddeeff
+      02 00000003 0000 00
+      02 0033 0000000000000007 02 6f 08 0000000000000009 00000000 0000000c ffffffffffffffff
+      04 00 04 00000005 01 08 0000000000000006 03 02 02 62 04 01 01   | four tagged fields
+      00 00 00`)
+  },
+  {
     api: apis.delayedList,
     version: 0,
     correlationId: 25,
