@@ -4,7 +4,7 @@ import { RingMQ } from 'ringmq'
 
 const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'] })
 const delayed = client.delayedProducer()
-const topic = 'order-events'
+const topic = 'payment-events'
 
 // A shop would wait '30m'.
 for (const order of ['order-1', 'order-2']) {
@@ -15,7 +15,7 @@ for (const order of ['order-1', 'order-2']) {
 await delayed.produceDelayedAfter({ topic, key: 'order-1', value: 'paid' }, 0, { cancel: 'order-1' })
 
 const done = new AbortController()
-await client.consumer({ group: 'shop', topics: [topic] }).run(messages => {
+await client.consumer({ group: 'payments', topics: [topic] }).run(messages => {
   for (const { key, value } of messages) {
     console.log(`${key}: ${value}`)
     if (String(key) === 'order-2') done.abort()
