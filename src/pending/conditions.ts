@@ -28,7 +28,7 @@ export interface Signal {
   readonly target: string
 }
 
-/** What a message's other headers say. The numbers are -1 if no header gives them. */
+/** The values of a message's other headers. The numbers are -1 if no header gives them. */
 export interface Timing {
   readonly dueMs: number
   /** The delay that `dueMs` was computed from, unless the message names a moment. */
