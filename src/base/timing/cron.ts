@@ -15,7 +15,7 @@ import type { Zone } from './zones.ts'
 const dayMs = 86_400_000
 /** A search takes a few steps, unless each of its matches falls into a skipped hour. */
 const stepsMax = 100
-/** A parsed expression takes 80 KB, so schedules share a few and parse the others again. */
+/** A parsed expression takes 55 KB, so schedules share a few and parse the others again. */
 const parsedMax = 32
 const parsed = new Map<string, Croner.Cron>()
 
