@@ -14,10 +14,10 @@ import { RaceSender } from './race-sender.ts'
 import type { Stage } from './stage.ts'
 import type { Topic } from './topic.ts'
 
-const perSecond = 1000
+const perSecond = 2000
 const everyMs = 20
 /** The most races that run at once. During an outage, further ones wait. */
-const runningMax = 3000
+const runningMax = 6000
 const laterMs = [300, 600] as const
 /** When a signal is sent, relative to its target's due time. */
 const signalMs = [-40, 10] as const
@@ -32,7 +32,7 @@ export async function raceSignals (stage: Stage): Promise<string> {
   await using topic = await stage.createTopic('races', undefined, { 'ringmq.delay': 'true' })
   await using sender = new RaceSender(stage, topic.name)
   const faults = stage.faults
-  const pace = Math.min(0.7, count / perSecond / 20)
+  const pace = Math.min(0.5, 0.05 + count / perSecond / 20)
   await using killer = new Killer(stage, async () => await stage.someLeader(topic), pace)
   const calls = new Calls()
   let running = 0
