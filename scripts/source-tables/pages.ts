@@ -5,13 +5,14 @@ import { pathToFileURL } from 'node:url'
 import { metricList } from '../../src/base/metrics/metrics.ts'
 import { topicMetricList } from '../../src/base/metrics/topic-metrics.ts'
 import { featureLevels } from '../../src/base/versions.ts'
+import { roles } from '../../src/cli/acl/acl-program.ts'
 import { buildProgram } from '../../src/cli/program.ts'
 import { tubeMetrics } from '../../src/net/http/tube-lines.ts'
 import { cases } from '../../test/cluster/cases.ts'
 import { compactionCases } from '../../test/cluster/compaction/cases.ts'
 import { delayedCases } from '../../test/cluster/delayed/cases.ts'
 import { markdownTable, type Tables, withTables } from '../marked-tables.ts'
-import { actorMessageTables } from './actor-messages.ts'
+import { actorMessageTables, metadataRecordTable } from './declarations.ts'
 import { figuresOf } from './header-comments.ts'
 
 export const command = 'npm run docs:tables'
@@ -32,6 +33,11 @@ function metricTable (): string {
   return markdownTable(['metric', 'type', 'meaning'], rows)
 }
 
+function roleTable (): string {
+  const rows = Object.entries(roles).map(([name, about]) => [`\`${name}\``, about.replace(/--\w+/g, '`$&`')])
+  return markdownTable(['role', 'is for a program that'], rows)
+}
+
 function caseTable (): string {
   const all = Object.entries({ ...cases, ...delayedCases, ...compactionCases })
   return markdownTable(['case', 'fault'], all.map(([name, { about }]) => [`\`${name}\``, about]))
@@ -42,12 +48,14 @@ const decisionList = (): string =>
     .map(path => readFileSync(path, 'utf8').replace(/^# (\d+\.) (.*)[^]*/, `$1 [$2](${basename(path)})`)).join('\n')
 
 export const tablesByPage: Readonly<Record<string, Tables>> = {
+  'docs/guides/security.md': { roles: roleTable },
   'docs/operations/upgrade.md': { levels: () => markdownTable(['level', 'adds'], Object.entries(featureLevels)) },
   'docs/reference/commands.md': { commands: commandTable },
   'docs/reference/metrics.md': { metrics: metricTable },
-  'docs/reference/protocol.md': figuresOf('src/net/peers/frames.ts', 'src/raft/wire.ts'),
+  'docs/reference/protocol.md': figuresOf('src/protocol/frame.ts', 'src/net/peers/frames.ts', 'src/raft/wire.ts'),
   'docs/internals/actors.md': { messages: actorMessageTables },
   'docs/internals/compaction.md': figuresOf('src/actors/partition/compaction-bounds.ts'),
+  'docs/internals/controller.md': { records: metadataRecordTable },
   'docs/internals/decisions/README.md': { decisions: decisionList },
   'docs/internals/raft.md': figuresOf('src/raft/follower.ts', 'src/raft/progress.ts', 'src/raft/membership.ts'),
   'docs/internals/storage.md': figuresOf(

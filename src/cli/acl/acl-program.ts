@@ -4,10 +4,10 @@ import { addClientGroup } from '../client-command.ts'
 import { collect } from '../client-session.ts'
 import type { Role } from './roles.ts'
 
-const roles: Readonly<Record<Role, string>> = {
+export const roles: Readonly<Record<Role, string>> = {
   producer: 'sends to a --topic, also in transactions, or puts jobs into a --tube',
   consumer: 'reads a --topic as a member of a --group',
-  'retrying-consumer': 'a consumer that also has retry and dead-letter topics',
+  'retrying-consumer': 'consumes, and also creates and uses retry and dead-letter topics',
   redrive: 'lists, redrives and drops the dead letters of a --topic and --group',
   worker: 'reserves, finishes and puts the jobs of a --tube',
   monitor: 'reads metrics, settings, offsets and lag, but no messages'

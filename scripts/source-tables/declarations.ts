@@ -1,0 +1,56 @@
+/** Tables of the interfaces that have a `kind`: the messages between actors, and the records of the metadata log. */
+import { globSync, readFileSync } from 'node:fs'
+import { markdownTable } from '../marked-tables.ts'
+
+const messageSources = [
+  'src/actors/**/*messages.ts',
+  'src/replica/*-messages.ts',
+  'src/net/gateway/*.ts',
+  'src/runtime/{actor,system-messages}.ts'
+]
+const recordSources = ['src/actors/controller/metadata/record.ts', 'src/security/records.ts']
+
+const declaration = new RegExp(
+  String.raw`(?:/\*\*((?:(?!\*/)[^])*)\*/\n)?(?:export )?interface (\w+)(?: extends ([^{]*)|[^{]*) \{\n` +
+    String.raw`(?: {2}/\*\*.*\n)? {2}readonly kind: '([a-z-]+)'([^]*?)\n\}`,
+  'g'
+)
+
+interface Declared {
+  readonly path: string
+  readonly type: string
+  readonly kind: string
+  readonly fields: readonly string[]
+  readonly meaning: string
+}
+
+const declaredIn = (path: string): Declared[] =>
+  Array.from(readFileSync(path, 'utf8').matchAll(declaration), ([, comment = '', type, base, kind, body]) => ({
+    path,
+    type: type!,
+    kind: kind!,
+    fields: [
+      ...body!.match(/(?<=^ {2}readonly )\w+\??/gm) ?? [],
+      ...base === undefined ? [] : [`those of \`${base}\``]
+    ],
+    meaning: proseOf(comment)
+  }))
+
+/** Returns a comment as one line. Its tables and diagrams do not fit into a cell. */
+const proseOf = (comment: string): string =>
+  comment.replace(/```[^]*?```/g, '').split('\n').map(line => line.replace(/^ \*/, '').trim())
+    .filter(line => line !== '' && !line.startsWith('|')).join(' ').replace(/\{@link ([^}]+)\}/g, '`$1`')
+
+export function actorMessageTables (): string {
+  const all = messageSources.flatMap(pattern => globSync(pattern).sort()).flatMap(declaredIn)
+  return Array.from(Map.groupBy(all, ({ path }) => path), ([path, messages]) => {
+    const rows = messages.map(({ kind, type, meaning }) => [`\`${kind}\``, `\`${type}\``, meaning])
+    return `[${path}](../../${path})\n\n${markdownTable(['message', 'type', 'meaning'], rows)}`
+  }).join('\n\n')
+}
+
+export const metadataRecordTable = (): string =>
+  markdownTable(
+    ['record', 'fields', 'meaning'],
+    recordSources.flatMap(declaredIn).map(({ kind, fields, meaning }) => [`\`${kind}\``, fields.join(', '), meaning])
+  )
