@@ -43,8 +43,8 @@ export interface StoredStatus {
  *   `children` show it, `finish` and `extend` return false, and it still holds its `uniqueId`.
  * - A finished job is removed `keepMs` after it finished. From that moment its status is `unknown` and its `uniqueId`
  *   is free, even before a sweep has run.
- * - Beyond the storage's budget, the results that expire first are removed early. If that frees too little, the job
- *   finishes with `isResultDropped`. A completion never fails for lack of space.
+ * - Beyond the storage's budget, the oldest results or those that expire first are removed early. If that frees too
+ *   little, the job finishes with `isResultDropped`. A completion never fails for lack of space.
  * - Outside flows, deleting a job without a token removes it at once, even with `keepMs`.
  */
 export interface ResultStorage {

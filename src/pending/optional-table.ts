@@ -28,18 +28,6 @@ export class OptionalTable {
   /** Indexed by tag. */
   readonly #columns: Array<Column | undefined> = []
 
-  /** The number of different keys. */
-  get keyCount (): number {
-    return this.#columns[columnTags.key]?.texts!.count ?? 0
-  }
-  hasKey (key: string): boolean {
-    return this.#columns[columnTags.key]?.texts!.has(key) ?? false
-  }
-  /** Returns a number that rows with the same key share, or 0. It is reused once no row has the key. */
-  keyNumber (row: number): number {
-    return this.#columns[columnTags.key]?.values.get(row) ?? 0
-  }
-
   /** Whether the row has any optional column. */
   has (row: number): boolean {
     return this.#tags.get(row) !== 0

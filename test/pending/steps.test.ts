@@ -81,7 +81,7 @@ t.test('a change sets or clears the given columns, and a put replaces all', asyn
   t.strictSame(optionalOf(changed, 1), { key: 'anna', lastError: 'second' })
   t.equal(changed.rows.optional.textBytes('lastError'), 6)
   const replaced = jobStore(put, entries => entries.putJob(1, { ...job, optional: { outcome: 1 } }, 0))
-  t.strictSame([optionalOf(replaced, 1), replaced.rows.optional.keyCount], [{ outcome: 1 }, 0])
+  t.strictSame([optionalOf(replaced, 1), replaced.rows.optional.textCount('key')], [{ outcome: 1 }, 0])
   const reused = jobStore(put, entries => {
     entries.finish(1, PendingStatus.ended, 0)
     entries.putJob(2, job, 0)
@@ -109,7 +109,7 @@ t.test('optional columns survive a rows file and new row numbers', async t => {
   )
   t.equal(loaded.rows.compact({ canMove: () => true, moved: () => {} }), 1)
   t.strictSame([optionalOf(loaded, 1), optionalOf(loaded, count)], [optional(1), optional(count)])
-  t.equal(loaded.rows.optional.keyCount, new Set([1, count % 3]).size)
+  t.equal(loaded.rows.optional.textCount('key'), new Set([1, count % 3]).size)
 })
 
 t.test('a replacement owns its key once it waits, and keeps it when its predecessor ends', async t => {

@@ -76,8 +76,6 @@ export interface RateDue extends Message {
 
 export interface ClaimsOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
-  /** Returns the monotonic deadline of a reservation that begins now. */
-  readonly deadlineOf: (row: number) => number
 }
 
 export class Claims {

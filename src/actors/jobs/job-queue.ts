@@ -41,7 +41,7 @@ import { Pauses } from './pauses.ts'
 import { Placement } from './placement.ts'
 import { Progress } from './progress.ts'
 import { Reservations } from './reservations.ts'
-import { Results } from './results.ts'
+import { Results, type ResultsHost } from './results.ts'
 import { Statuses } from './statuses.ts'
 import { type JobCounts, Tubes } from './tubes.ts'
 import { Waiters, type WaitOver } from './waiters.ts'
@@ -118,8 +118,7 @@ export class JobQueue {
   #timeAt = Infinity
   #timer: TimerId | undefined
 
-  /** @param isDiskFull  whether the disk has space only for ending reservations */
-  constructor (options: JobQueueOptions, busy: BusyRows, isDiskFull: () => boolean) {
+  constructor (options: JobQueueOptions, busy: BusyRows, host: ResultsHost) {
     const { replica, reads, featureLevel = () => featureRange.max, jobLimits = jobLimitsOf() } = options
     this.#replica = replica
     this.#busy = busy
@@ -151,29 +150,18 @@ export class JobQueue {
       histories: this.#histories
     }
     const claims = this.#claims = new Claims(parts)
-    const results = this.#results = new Results({ ...parts, isDiskFull, removed: (...job) => waiters.removed(...job) })
+    const results = this.#results = new Results({ ...parts, ...host, removed: (...job) => waiters.removed(...job) })
     const statuses = this.#statuses = new Statuses({ ...parts, results })
     const waiters: Waiters = this.#waiters = new Waiters({ ...parts, statuses })
     const views = this.#views = new JobViews({ ...parts, results, statuses })
     const changes = this.#changes = new JobChanges({ ...parts, results, waiters })
     const cancellations = this.#cancellations = new Cancellations({ ...parts, changes })
     const { state, limits } = options
-    this.#newJobs = new NewJobs({
-      ...parts,
-      state,
-      limits,
-      results,
-      respond: (put, out) => this.#respondToPut(put, out),
-      reject: responses.reject.bind(responses)
-    })
-    this.runs = new JobRuns({ ...parts, state, newJobs: this.#newJobs })
-    const pauses = this.#pauses = new Pauses({
-      ...parts,
-      newJobs: this.#newJobs,
-      done: (request, isDone, out) => responses.done(request, isDone, out),
-      fail: (request, out) => responses.fail(request, out)
-    })
-    const limitRows = this.#limitRows = new LimitRows({ ...parts, claims, newJobs: this.#newJobs })
+    const respond = this.#respondToPut.bind(this)
+    const newJobs = this.#newJobs = new NewJobs({ ...parts, state, limits, results, respond })
+    this.runs = new JobRuns({ ...parts, state, newJobs })
+    const pauses = this.#pauses = new Pauses({ ...parts, newJobs })
+    const limitRows = this.#limitRows = new LimitRows({ ...parts, claims, newJobs })
     const placement = this.placement = new Placement({
       ...parts,
       claims,
@@ -395,7 +383,7 @@ export class JobQueue {
   }
 
   #wake (out: Outbox): void {
-    const dueMs = this.#cancellations.isDue ? 0 : Math.min(this.#tubes.nextDue, this.#results.nextDue) - this.#dateMs
+    const dueMs = this.#cancellations.isDue ? 0 : Math.min(this.#tubes.nextDue - this.#dateMs, this.#results.waitMs)
     const deadlineMs = (this.#reservations.next?.rank ?? Infinity) - this.#now
     const waitMs = Math.max(
       retryMs,

@@ -54,7 +54,6 @@ export interface NewJobsOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
   readonly results: Results
   readonly respond: (put: Put, out: Outbox) => void
-  readonly reject: (request: PutJobs, errorCode: number, out: Outbox, errorMessage?: string) => void
 }
 
 export class NewJobs {
@@ -86,26 +85,25 @@ export class NewJobs {
    * @param jobs      the request's jobs, or copies of them
    */
   put (request: PutJobs, hasSpace: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
-    const { replica, store, entries, confirm, state, respond, reject } = this.#options
+    const { replica, store, entries, confirm, state, respond, responses, jobLimits: { keysMax } } = this.#options
     const { rows } = store()
     const bytes = jobs.reduce((sum, { body }) => sum + body.length, 0)
-    if (bytes > putBytesMax) return reject(request, ErrorCode.MESSAGE_TOO_LARGE, out)
+    if (bytes > putBytesMax) return responses.reject(request, ErrorCode.MESSAGE_TOO_LARGE, out)
     const newTubes = this.#newTubesOf(jobs)
     const problem = !hasSpace
       ? ErrorCode.KAFKA_STORAGE_ERROR
       : !replica.canAppend
       ? ErrorCode.NOT_LEADER_OR_FOLLOWER
       : this.#limitError(jobs, newTubes)
+    const newKeys = this.#newKeysOf(jobs)
+    const exceedsKeys = newKeys > 0 && this.#options.tubes().keyCount + this.#keys + newKeys > keysMax
     // A request whose jobs all exist already writes nothing, so it is not rejected.
     if (
-      problem !== ErrorCode.NONE &&
-      !jobs.every(job => job.parent !== undefined || this.#exists(job))
-    ) return reject(request, problem, out)
-    const newKeys = this.#newKeysOf(jobs)
-    const { keysMax } = this.#options.jobLimits
-    if (newKeys > 0 && this.#options.tubes().keyCount + this.#keys + newKeys > keysMax) {
+      (problem !== ErrorCode.NONE || exceedsKeys) && jobs.some(job => job.parent === undefined && !this.#exists(job))
+    ) {
+      if (problem !== ErrorCode.NONE) return responses.reject(request, problem, out)
       const text = `at most ${keysMax} keys may have unfinished jobs: let workers catch up, or use fewer keys`
-      return reject(request, ErrorCode.POLICY_VIOLATION, out, text)
+      return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, text)
     }
     const allBytes = jobs.reduce((sum, { tube, ownId }) => sum + entryBytes + tube.length + ownId.length, bytes)
     const waiting = this.#waitingFor(jobs, out)
@@ -283,10 +281,7 @@ export class NewJobs {
     this.#ofTurn = []
     this.#inFlight = []
     this.#waiting.clear()
-    this.#count =
-      this.#tubes =
-      this.#keys =
-      this.#bytes =
-        0
+    this.#count = this.#tubes = this.#keys = 0
+    this.#bytes = 0
   }
 }

@@ -15,9 +15,6 @@ const firstId = 2 ** 52
 export interface PausesOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
   readonly newJobs: NewJobs
-  readonly done: (request: PauseTube, isDone: boolean, out: Outbox) => void
-  /** Rejects a request because the leader cannot append now. */
-  readonly fail: (request: PauseTube, out: Outbox) => void
 }
 
 export class Pauses {
@@ -31,7 +28,7 @@ export class Pauses {
   }
 
   handle (request: PauseTube, out: Outbox): void {
-    const { replica, busy, tubes, entries, newJobs, confirm, dateMs, done, fail } = this.#options
+    const { replica, busy, tubes, entries, newJobs, confirm, dateMs, responses } = this.#options
     const { pauseMs, tube: name } = request
     const waiting = this.#waiting.get(name)
     if (waiting !== undefined) {
@@ -39,9 +36,9 @@ export class Pauses {
       return
     }
     const row = tubes().find(name)?.pause
-    if (row === undefined) return done(request, false, out)
+    if (row === undefined) return responses.done(request, false, out)
     if (busy.has(row)) return busy.wait(row, () => this.handle(request, out))
-    if (!replica.canAppend) return fail(request, out)
+    if (!replica.canAppend) return responses.fail(request, out)
     const committed = (): void => this.#respond(request, out)
     // The tube is not paused, so nothing is written. Confirm leadership, as a newer leader may have paused it.
     if (row === -1 && pauseMs <= 0) return confirm(out, committed)
@@ -89,6 +86,6 @@ export class Pauses {
       tube.totals.pauses++
       if (tube.pause !== -1) tube.pauseMs = request.pauseMs
     }
-    this.#options.done(request, true, out)
+    this.#options.responses.done(request, true, out)
   }
 }

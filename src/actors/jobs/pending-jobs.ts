@@ -15,7 +15,10 @@ export class PendingJobs extends Pending {
 
   constructor (options: PendingOptions & JobQueueOptions) {
     super({ ...options, holdsJobs: true })
-    this.#queue = new JobQueue(options, this.busy, () => this.space.isShortForClaims)
+    this.#queue = new JobQueue(options, this.busy, {
+      isDiskFull: () => this.space.isShortForClaims,
+      guardedDateMs: now => this.guardedDateMs(now)
+    })
   }
 
   /** Undefined unless this replica is a leader that is ready. */

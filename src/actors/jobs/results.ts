@@ -2,13 +2,15 @@
  * Keeps jobs that have ended. One entry overwrites the job's row with the state `done` and the result as its body, so
  * the result stays on disk and the row keeps its idempotency key and the token that ended it.
  *
- * A done job is removed at its due time, or earlier if results exceed their budget. A job that its flow still needs is
- * never removed.
+ * A done job is removed at its due time. While results exceed their budget, the oldest are evicted. If those that
+ * expire first went, a tube that keeps results for days would displace each new result of the others before anyone
+ * had read it. A job that its flow still needs is never removed.
  */
-import { copied, IndexHeap, Places } from '../../base/collections/index-heap.ts'
+import { copied } from '../../base/collections/index-heap.ts'
 import { PagedNumbers } from '../../base/collections/paged-numbers.ts'
 import { bodyHeadBytes } from '../../pending/body.ts'
 import { RowState } from '../../pending/rows.ts'
+import { ExpiringRows } from './expiring-rows.ts'
 import type { JobParts } from './job-parts.ts'
 import { isResultDropped, outcomeOf, StoredOutcome } from './job-rows.ts'
 import type { FinishJob, JobOutcome } from './messages.ts'
@@ -30,9 +32,15 @@ export interface Ending extends Pick<FinishJob, 'token' | 'result' | 'resultDrop
   readonly lastError?: string | undefined
 }
 
-export interface ResultsOptions extends JobParts {
+/** What results need to know about the partition's disk and clock. */
+export interface ResultsHost {
   /** Whether the disk has space only for ending reservations. */
   readonly isDiskFull: () => boolean
+  /** Returns the date without a jump ahead that has not lasted yet, because an expired result cannot be restored. */
+  readonly guardedDateMs: (now: number) => number
+}
+
+export interface ResultsOptions extends JobParts, ResultsHost {
   /** Called when a done job's row is gone. */
   readonly removed: (id: number, tube: string, outcome: JobOutcome, hadResult: boolean) => void
 }
@@ -41,8 +49,7 @@ export class Results {
   /** The numbers of results that were not stored, and of those that were removed before their time. */
   readonly totals = { dropped: 0, evicted: 0 }
   readonly #options: ResultsOptions
-  readonly #places = new Places()
-  #expiring: IndexHeap
+  #expiring: ExpiringRows
   /** By row. The size is kept here because the store reports a row's end after removing it. */
   #statuses = new Uint8Array(0)
   #sizes = new Uint32Array(0)
@@ -56,7 +63,7 @@ export class Results {
 
   constructor (options: ResultsOptions) {
     this.#options = options
-    this.#expiring = this.#newHeap()
+    this.#expiring = new ExpiringRows(options.rows)
   }
 
   /** The size of all results. */
@@ -67,11 +74,11 @@ export class Results {
   get expiringCount (): number {
     return this.#expiring.count
   }
-  /** When {@link processDue} has work to do, in milliseconds since 1970. */
-  get nextDue (): number {
-    const { first } = this.#expiring
-    if (first === -1) return Infinity
-    return this.#isOverBudget ? 0 : Math.ceil(this.#options.rows().due(first) / sweepMs) * sweepMs
+  /** The time until {@link processDue} has work to do. */
+  get waitMs (): number {
+    const { soonest } = this.#expiring
+    if (soonest === -1) return Infinity
+    return this.#isOverBudget ? 0 : Math.ceil(this.#options.rows().due(soonest) / sweepMs) * sweepMs - this.#dateMs
   }
 
   /** Whether the job keeps its row when it ends in this way. Outside flows, a cancelled job is simply deleted. */
@@ -100,15 +107,15 @@ export class Results {
       outcome: isDropped ? StoredOutcome.resultDropped : StoredOutcome[outcome],
       lastError
     }
-    const due = dateMs() + keepMs
     const columns = {
-      due,
+      due: this.#dateMs + keepMs,
       state: RowState.done,
       priority,
       attempts,
       crashes,
       token,
-      idempotencyKey,
+      // A cancelled root may stay only for its children's sake, and must not swallow a new put of the flow.
+      idempotencyKey: keepMs > 0 ? idempotencyKey : '',
       ttrMs,
       tube,
       optional
@@ -136,8 +143,8 @@ export class Results {
 
   /** Whether the row is a done job whose time is over, and which only waits for its removal. */
   isExpired (row: number): boolean {
-    const { rows, flows, dateMs } = this.#options
-    return rows().state(row) === RowState.done && rows().due(row) <= dateMs() && !flows().isNeeded(row)
+    const { rows, flows } = this.#options
+    return rows().state(row) === RowState.done && rows().due(row) <= this.#dateMs && !flows().isNeeded(row)
   }
 
   /** Places a done job. Call it again when its flow may no longer need it. */
@@ -162,11 +169,13 @@ export class Results {
     this.#cacheNumbers.set(row, 0)
   }
 
-  /** Removes the jobs that have expired, and those that expire first while results exceed their budget. */
+  /** Removes the jobs that have expired, and then the oldest while results exceed their budget. */
   processDue (): void {
-    const { rows, busy, dateMs } = this.#options
-    for (let left = removalsPerTurn; left > 0 && this.nextDue <= dateMs(); left--) {
-      const row = this.#expiring.first
+    const { busy } = this.#options
+    for (let left = removalsPerTurn; left > 0 && this.waitMs <= 0; left--) {
+      const { soonest, oldest } = this.#expiring
+      const isEvicting = this.#isOverBudget && !this.isExpired(soonest)
+      const row = isEvicting ? oldest : soonest
       if (busy.has(row)) {
         this.#takeOut(row)
         busy.wait(row, outcome => {
@@ -174,7 +183,7 @@ export class Results {
         })
         continue
       }
-      if (rows().due(row) > dateMs()) this.totals.evicted++
+      if (isEvicting) this.totals.evicted++
       this.remove(row)
     }
   }
@@ -211,11 +220,15 @@ export class Results {
   }
 
   stop (): void {
-    this.#expiring = this.#newHeap()
+    this.#expiring = new ExpiringRows(this.#options.rows)
     this.#resize(0)
     this.#bytes = this.#neededBytes = 0
     this.#newest.clear()
     this.#cacheNumbers = new PagedNumbers()
+  }
+
+  get #dateMs (): number {
+    return this.#options.guardedDateMs(this.#options.now())
   }
 
   get #isOverBudget (): boolean {
@@ -235,13 +248,6 @@ export class Results {
   #resize (size = 2 ** Math.ceil(Math.log2(this.#options.rows().end))): void {
     this.#statuses = copied(this.#statuses, new Uint8Array(size))
     this.#sizes = copied(this.#sizes, new Uint32Array(size))
-    this.#places.resize(size)
-  }
-
-  #newHeap (): IndexHeap {
-    return new IndexHeap((a, b) => {
-      const rows = this.#options.rows()
-      return rows.due(a) < rows.due(b)
-    }, this.#places)
+    this.#expiring.resize(size)
   }
 }

@@ -1,6 +1,7 @@
 /** Tells clients what has become of jobs and of their children. Only results that are not cached are read from disk. */
 import { Operation } from '../../base/domain/acl.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { Offset } from '../../base/domain/ids.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { jobBytes } from './job-bodies.ts'
@@ -164,7 +165,7 @@ export class Statuses {
   }
 
   #send (request: StatusRequest, reply: JobStatuses | ChildrenListed, unread: readonly Status[], out: Outbox): void {
-    const { store, bodies, responses } = this.#options
+    const { replica, store, bodies, responses } = this.#options
     if (unread.length === 0) return responses.send(request, reply, out)
     const { rows } = store()
     const found = unread.map(({ id }) => rows.find(id))
@@ -178,7 +179,11 @@ export class Statuses {
         const row = rows.find(status.id)
         if (row === -1) status.resultDropped = true
         else if (rows.segment(row) !== segments[index]) again.push(status)
-        else return responses.reject(request, ErrorCode.KAFKA_STORAGE_ERROR, out)
+        else {
+          responses.reject(request, ErrorCode.KAFKA_STORAGE_ERROR, out)
+          // Every wait that includes this job fails until a replica with an intact copy leads.
+          return replica.cannotRead(rows.segment(row) as Offset, out)
+        }
       }
       this.#send(request, reply, again, out)
     })

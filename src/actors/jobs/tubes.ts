@@ -447,8 +447,8 @@ export class Tubes<Waiter> {
     if (row >= this.#statuses.length) this.resize()
     const tube = this.get(this.#jobs.tube(row))
     this.#tubeOf[row] = tube.id
-    const { optional } = this.#rows
-    if (optional.keyNumber(row) !== 0) tube.withKeys(this.#keysOptions).enter(row, optional.text(row, 'key'))
+    const key = this.#rows.optional.text(row, 'key')
+    if (key !== '') tube.withKeys(this.#keysOptions).enter(row, key)
     return tube
   }
 

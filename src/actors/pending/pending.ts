@@ -179,7 +179,7 @@ export abstract class Pending implements RowsWatcher {
         break
       case 'schedules-time':
       case 'schedule-bodies-read':
-        this.#schedules?.received(event, this.#guardedDateMs(now), out)
+        this.#schedules?.received(event, this.guardedDateMs(now), out)
         break
       case 'schedules-loaded':
         break
@@ -291,6 +291,11 @@ export abstract class Pending implements RowsWatcher {
     return Math.floor(this.#options.wallMs(now))
   }
 
+  /** Returns the date for what cannot be undone, such as a tick. A jump ahead counts only once it has lasted. */
+  protected guardedDateMs (now: number): number {
+    return this.#options.clockJump?.(now)?.dateMs ?? this.dateMs(now)
+  }
+
   // ---- schedules
 
   #requestSchedules (request: ScheduleRequest, out: Outbox, now: number): void {
@@ -305,7 +310,7 @@ export abstract class Pending implements RowsWatcher {
   #advanceSchedules (out: Outbox, now: number): void {
     const schedules = this.#openSchedules(out)
     if (schedules === undefined || (!this.isReady && this.replay !== undefined)) return
-    schedules.advance(this.#guardedDateMs(now), now, out)
+    schedules.advance(this.guardedDateMs(now), now, out)
     if (schedules.isUnused) this.#stopSchedules(out)
   }
 
@@ -340,10 +345,5 @@ export abstract class Pending implements RowsWatcher {
   #stopSchedules (out: Outbox): void {
     this.#schedules?.stop(out)
     this.#schedules = undefined
-  }
-
-  /** A tick cannot be undone, so a clock that has jumped ahead counts only once the jump has lasted. */
-  #guardedDateMs (now: number): number {
-    return this.#options.clockJump?.(now)?.dateMs ?? this.dateMs(now)
   }
 }

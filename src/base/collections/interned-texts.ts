@@ -21,9 +21,6 @@ export class InternedTexts {
     return this.#bytes
   }
 
-  has (text: string): boolean {
-    return this.#byText.has(text)
-  }
   /** Returns '' for the number 0. */
   text (number: number): string {
     return this.#byNumber[number]?.text ?? ''

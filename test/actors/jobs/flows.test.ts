@@ -128,6 +128,15 @@ t.test('a repeated flow puts nothing, also within one request', async t => {
   t.match(countsOf(jobs), { ready: 3, blocked: 2 })
 })
 
+t.test('a cancelled flow that is not kept can be put again, even while one of its jobs still runs', async t => {
+  const jobs = await open(t)
+  const once: Tree = { name: 'root', ownId: 'once', children: leaves('a') }
+  const { root } = await putTree(jobs, once)
+  await take(jobs, 'a')
+  await jobs.finish(root, 0, 'deleted')
+  t.match(await jobs.call(flowRequest([once])), { ids: [3, 4] })
+})
+
 t.test('children are listed in pages', async t => {
   const jobs = await open(t)
   await jobs.call(flowRequest([{ name: 'p', children: leaves('a', 'b') }, { name: 'q', children: leaves('c', 'd') }]))

@@ -8,6 +8,7 @@ import { spaceLimits } from '../../../src/actors/pending/disk-space.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { schedulesLevel } from '../../../src/base/versions.ts'
 import { expiredText } from '../../../src/jobs/storage.ts'
+import { directory } from '../../replica/kit.ts'
 import { type Jobs, setUp } from './kit.ts'
 import {
   bury,
@@ -84,11 +85,51 @@ t.test('a result frees its key when it expires, and its row soon after', async t
   t.same(await statuses(jobs, c), ['unknown'], 'a job outside flows is removed by a delete without a reservation')
 })
 
-t.test('beyond their budget, the results that expire first go, but not those that a parent needs', async t => {
+t.test('a clock that is briefly ahead removes no result, and prolongs none', async t => {
+  const jobs = await setUp({ initial: [1], doubtsJumps: true })
+  const { cluster } = jobs
+  const ids = [await kept(jobs, 'before'), await kept(jobs, 'during', 5000)]
+  await complete(jobs, 'before')
+  cluster.aheadMs = 24 * hourMs
+  await complete(jobs, 'during')
+  await cluster.run(2000)
+  t.same(await statuses(jobs, ...ids), ['completed before!', 'completed during!'])
+  cluster.aheadMs = 0
+  await cluster.run(4000)
+  t.same(await statuses(jobs, ...ids), ['completed before!', 'unknown'])
+  cluster.aheadMs = 24 * hourMs
+  await cluster.run(62_000)
+  t.equal(countsOf(jobs).done, 0, 'a jump that lasts counts')
+  await jobs.done()
+})
+
+t.test('a leader that cannot read a result hands over to a replica that can', async t => {
+  const jobs = await open(t, {}, [1, 2, 3])
+  const id = await kept(jobs, 'a')
+  await complete(jobs, 'a', 'precious')
+  // The next leader has no result in its cache.
+  await jobs.failOver()
+  const { cluster, leader } = jobs
+  const path = `${directory}/00000000000000000000.log`
+  const bytes = Buffer.from(leader.disk.peek(path))
+  bytes[bytes.indexOf('precious')]! ^= 1
+  leader.disk.poke(path, bytes)
+  for (let i = 0; i < 2; i++) {
+    t.match(await jobs.call(waitRequest(1, [id])), { errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
+  }
+  await cluster.run(500)
+  jobs.leader = await cluster.elected()
+  t.same(await statuses(jobs, id), ['completed precious'])
+})
+
+t.test('beyond their budget, the oldest results go, but not those that a parent needs', async t => {
   const jobs = await open(t, limited({ resultsMax: 2, resultsBytesMax: 10 }))
-  const ids = [await kept(jobs, 'a', 2 * hourMs), await kept(jobs, 'b'), await kept(jobs, 'c', 3 * hourMs)]
-  for (const name of 'abc') await complete(jobs, name)
-  t.same(await statuses(jobs, ...ids), ['completed a!', 'unknown', 'completed c!'])
+  const ids = [await kept(jobs, 'a', 3 * hourMs), await kept(jobs, 'b', 2 * hourMs), await kept(jobs, 'c')]
+  for (const name of 'abc') {
+    await complete(jobs, name)
+    await jobs.cluster.run(10)
+  }
+  t.same(await statuses(jobs, ...ids), ['unknown', 'completed b!', 'completed c!'])
   const { root } = await putTree(jobs, { name: 'root', children: leaves('x', 'y') })
   await complete(jobs, 'x', '1234567')
   t.same(await statuses(jobs, ...ids), ['unknown', 'unknown', 'completed c!'])

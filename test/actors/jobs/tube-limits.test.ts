@@ -7,6 +7,7 @@ import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { schedulesLevel } from '../../../src/base/versions.ts'
 import { shrinkLimits } from '../../../src/pending/rows.ts'
 import { type Jobs, setUp, textsOf } from './kit.ts'
+import { complete, flowRequest, leaves } from './results-kit.ts'
 
 const none: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
 const setLimits = (limits: Partial<TubeLimits>, tube = 'default'): object => ({
@@ -158,6 +159,17 @@ t.test('limits and keys follow their rows to other numbers', async t => {
   t.equal(keysOf(await claimAll(jobs)), 'ab')
   await jobs.call(setLimits({}))
   t.equal(keysOf(await claimAll(jobs)), 'ab')
+  await jobs.done()
+})
+
+t.test('a repeated flow is recognised when there is no room for the keys of its finished jobs', async t => {
+  const jobs = await setUp({ initial: [1], jobs: { jobLimits: { ...jobLimitsOf(), keysMax: 1 } } })
+  const flow = flowRequest([{ name: 'root', ownId: 'once', children: leaves('child') }])
+  flow.jobs[0].key = 'a'
+  await jobs.call(flow)
+  await complete(jobs, 'child')
+  await jobs.call(putKeys('b'))
+  t.match(await jobs.call(flow), { errorCode: ErrorCode.NONE, known: [1] })
   await jobs.done()
 })
 
