@@ -1,6 +1,6 @@
 /**
- * The ring buffer encodings of the messages that put, claim and finish jobs. The other job messages are rare or only list
- * ids, and use MessagePack.
+ * The ring buffer encodings of the messages that put, claim and finish jobs. The other job messages are rare or only
+ * list ids, and use MessagePack.
  */
 import type { ActorId } from '../../base/domain/ids.ts'
 import type { MessageCodec } from '../../runtime/codec.ts'

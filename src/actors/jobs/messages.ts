@@ -16,7 +16,7 @@ import type { Message, Outbox, Reply, Request } from '../../runtime/actor.ts'
 export type JobState = 'ready' | 'delayed' | 'reserved' | 'buried' | 'blocked' | 'failed' | 'done'
 /** How a `done` job has ended. */
 export type JobOutcome = 'completed' | 'failed' | 'cancelled'
-/** The effect of a buried child on its parent: `fail` holds it back until the child is kicked, and `run` lets it run. */
+/** What a buried child does to its parent: `fail` holds it back until the child is kicked, and `run` lets it run. */
 export type OnChildFailure = 'fail' | 'run'
 
 /** The state as clients see it that know nothing of flows. They do not see done jobs at all. */
