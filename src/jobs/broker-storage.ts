@@ -36,8 +36,6 @@ interface CallOptions {
 
 /** Limits the total size of the bodies in one request. */
 const putBytesMax = 16 * 2 ** 20
-/** The most reservations whose progress is remembered. The oldest go first, as a program may never finish them. */
-const progressJobsMax = 10_000
 /** How long `close()` waits for calls in flight. */
 const closeMsMax = 1000
 
@@ -51,8 +49,6 @@ export class BrokerStorage implements JobStorage {
   readonly #finishes = new TurnBatch((jobs: JobToFinish[]) => this.#client(client => client.finish(jobs)))
   readonly #statuses = new TurnBatch((ids: number[]) => this.#read(client => client.statuses(ids)))
   readonly #children = new TurnBatch((ids: number[]) => this.#read(client => client.children(ids)))
-  /** The latest progress of each reserved job, by its id. */
-  readonly #progress = new Map<number, { readonly token: number, readonly value: Buffer }>()
   /** Calls in flight, except those that wait. */
   readonly #calls = new Set<Promise<unknown>>()
   #closing: Promise<void> | undefined
@@ -90,7 +86,6 @@ export class BrokerStorage implements JobStorage {
     this.#closes++
     const cluster = this.#cluster
     this.#flush()
-    this.#progress.clear()
     this.#jobs = this.#cluster = undefined
     if (cluster !== undefined) this.#closing = this.#drain().then(() => cluster.close())
     await this.#closing
@@ -131,27 +126,13 @@ export class BrokerStorage implements JobStorage {
 
   async finish ({ id, topic }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
     const number = token === undefined ? 0 : numberOf(token)
-    if (this.#progress.get(id)?.token === number) this.#progress.delete(id)
     if (outcome.to !== 'deleted') return await this.#finish({ id, token: number, ...outcome }, topic)
     const { result: value, isResultDropped: resultDropped } = outcome
     return await this.#finish({ id, token: number, to: 'deleted', value, resultDropped }, topic)
   }
 
-  /** Each call repeats the latest progress, because a new leader of the brokers does not have it. */
   async extend ({ id, topic }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
-    const number = numberOf(token)
-    if (progress !== undefined) {
-      this.#progress.set(id, { token: number, value: progress })
-      if (this.#progress.size > progressJobsMax) this.#progress.delete(this.#progress.keys().next().value!)
-    }
-    const latest = this.#progress.get(id)
-    const value = latest?.token === number ? latest.value : undefined
-    try {
-      return await this.#finish({ id, token: number, to: 'extended', value }, topic)
-    } catch (error) {
-      if (isUnsupported(error)) this.#progress.delete(id)
-      throw error
-    }
+    return await this.#finish({ id, token: numberOf(token), to: 'extended', value: progress }, topic)
   }
 
   async sweep (): Promise<number> {

@@ -68,7 +68,7 @@ t.test('results that exceed one response all arrive', async t => {
   t.same(marks(await Promise.all(ids.map(id => storage.status(id, forEver())))), ids)
 })
 
-t.test('waits and progress outlast a change of the leader', async t => {
+t.test('a wait outlasts a change of the leader, which takes progress anew', async t => {
   const brokers = await Brokers.three(t, { logFlush: 'os' })
   const storage = await openStorage(t, [...brokers.running.values()].map(({ address }) => address))
   const [id] = await storage.put([kept]) as [number]
@@ -81,8 +81,8 @@ t.test('waits and progress outlast a change of the leader', async t => {
     await brokers.start(index)
     await brokers.live()
   }
-  await storage.extend(job!, job!.token)
-  t.strictSame(await storage.status(id), { state: 'pending', progress: Buffer.from('half') })
+  await storage.extend(job!, job!.token, Buffer.from('most'))
+  t.strictSame(await storage.status(id), { state: 'pending', progress: Buffer.from('most') })
   await end(storage, job, resultOf('all'))
   t.strictSame(await waiting, { state: 'done', result: Buffer.from('all') })
 })

@@ -187,6 +187,28 @@ t.test('a storage that rejects progress does not cost the job its reservation', 
   t.match(errors, { length: 1, 0: { code: 'NOT_SUPPORTED' } })
 })
 
+t.test('a task repeats its progress with the next touch, because a failover loses it', async t => {
+  const storage = new MemoryStorage()
+  const sent: Array<string | undefined> = []
+  const touchedTwice = Promise.withResolvers<void>()
+  storage.extend = async (_job, _token, progress) => {
+    if (sent.push(progress?.toString()) === 2) touchedTwice.resolve()
+    return true
+  }
+  await using queue = await new JobQueue({ storage }).start()
+  const task = new Task<void>(queue, {
+    topic: 'a',
+    handler: async (_, { progress }) => {
+      progress(1)
+      await touchedTwice.promise
+    }
+  })
+  task.start()
+  await task.put(undefined, { ttr: '3s' })
+  await touchedTwice.promise
+  t.same(sent, ['1', '1'])
+})
+
 t.test('invalid arguments are named, and nothing is stored', async t => {
   await using queue = await new JobQueue().start()
   const job = { topic: 'a', body: '' }
