@@ -2,10 +2,10 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setSlotGeneration } from '../../base/domain/slot-generation.ts'
 import type { Admission } from '../admission.ts'
-import { BrokerError } from '../errors/broker-error.ts'
 import { GroupSlots } from './group-slots.ts'
 import { type RawSend, SendBatchError, type SentMessage } from '../producer/message-to-send.ts'
 import { allSent, sizeOf } from '../producer/message-writer.ts'
+import { isFenced } from '../producer/open-batch.ts'
 import { ProducerWriter } from '../producer/producer-writer.ts'
 import type { ProducerSettings } from '../producer/producer-options.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
@@ -65,7 +65,7 @@ export class OrderedWriter {
     try {
       return await this.#writer.messages.send(message, isPart)
     } catch (error) {
-      if (!isStale(error)) throw error
+      if (!isFenced(error)) throw error
       this.#slots.outdate(slots)
       this.#admission.hold()
       again = this.#storeLater(message, ordinal).finally(() => this.#admission.letGo())
@@ -83,9 +83,9 @@ export class OrderedWriter {
       return await this.#writer.messages.sendBatch(messages, false)
     } catch (error) {
       const results = error instanceof SendBatchError ? error.results : [error as Error]
-      if (!results.some(isStale)) throw error
+      if (!results.some(isFenced)) throw error
       this.#slots.outdate(slots)
-      again = settled(results.map((result, i) => isStale(result) ? this.#storeLater(messages[i]!, first + i) : result))
+      again = settled(results.map((result, i) => isFenced(result) ? this.#storeLater(messages[i]!, first + i) : result))
     } finally {
       this.#slots.leave(slots)
     }
@@ -104,9 +104,6 @@ export class OrderedWriter {
     })
   }
 }
-
-/** Whether a message was not stored, because the slots were released after it had got its partition. */
-const isStale = (error: unknown): boolean => error instanceof BrokerError && error.code === 'STALE_MEMBER_EPOCH'
 
 async function settled (results: ReadonlyArray<Promise<SentMessage> | SentMessage | Error>): Promise<SentMessage[]> {
   return allSent(await Promise.all(results.map(async result => await Promise.resolve(result).catch(asError))))

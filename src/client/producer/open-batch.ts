@@ -78,6 +78,13 @@ export function canRepeat ({ deadlineMs = Infinity }: OpenBatch, failure: unknow
   return isRetriable(failure) && (isNumbered || failure instanceof BrokerError) && hasTimeToRetry(deadlineMs)
 }
 
+/**
+ * Whether an ordered batch was rejected because its slots were released. No earlier attempt has stored it either: the
+ * partition recognises a retry before it checks the fence, and the fence rejects attempts that arrive late.
+ */
+export const isFenced = (failure: unknown): boolean =>
+  failure instanceof BrokerError && failure.code === 'STALE_MEMBER_EPOCH'
+
 /** Whether an attempt that failed with this error may have stored the batch. */
 export function mayBeStored (failure: unknown): boolean {
   if (!(failure instanceof BrokerError)) return failure instanceof ConnectionError || failure instanceof ClosedError

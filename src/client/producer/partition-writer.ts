@@ -31,7 +31,15 @@ import { beforeDeadline, brokerTimeoutMs, fillingShare, retryDelayMs } from '../
 import { publishRetry } from '../tracing/diagnostics.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { Accumulator, QueuedBatch } from './accumulator.ts'
-import { type BatchResponse, canRepeat, mayBeStored, openBatch, type OpenBatch, settled } from './open-batch.ts'
+import {
+  type BatchResponse,
+  canRepeat,
+  isFenced,
+  mayBeStored,
+  openBatch,
+  type OpenBatch,
+  settled
+} from './open-batch.ts'
 import type { Compression } from './producer-options.ts'
 import { sleep } from '../timers.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
@@ -265,7 +273,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     }, error => {
       this.#hasFailed = true
       batch.failure = this.#lastFailure = error
-      batch.mayBeStored ||= mayBeStored(error)
+      batch.mayBeStored = !isFenced(error) && (batch.mayBeStored || mayBeStored(error))
       this.#onResponse()
     })
   }
