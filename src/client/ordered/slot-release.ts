@@ -13,7 +13,7 @@ import { orderedRelease, ReleaseStep } from '../../protocol/apis/ordered-release
 import { GroupAdmin } from '../admin/group-admin.ts'
 import { ageOfNext, positionsOf } from '../admin/group-lag.ts'
 import { checkDeletable, deleteBelow } from '../admin/topic-admin.ts'
-import type { TopicInfo } from '../cluster/cluster.ts'
+import type { BrokerInfo, TopicInfo } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
@@ -135,14 +135,29 @@ class SlotRelease {
   async #readers (): Promise<Map<string, Map<number, number | null>>> {
     const admin = new GroupAdmin(this.#router.cluster)
     const readers = new Map<string, Map<number, number | null>>()
-    for (const { id, state } of await admin.list()) {
-      const group = state === 'Empty' ? undefined : await admin.find(id)
+    for (const id of await this.#allGroups()) {
+      const group = await admin.find(id)
       const positions = positionsOf({ members: group?.members }, await admin.offsets(id))
         .filter(({ topic }) => topic === this.#topic.name)
       if (positions.length === 0) continue
       readers.set(id, new Map(positions.map(({ partition, committed }) => [partition, committed])))
     }
     return readers
+  }
+
+  /** Retries until every coordinator has responded, because a group that is left out would lose its unread messages. */
+  async #allGroups (): Promise<Set<string>> {
+    const { cluster } = this.#router
+    const ask = async ({ id }: BrokerInfo): Promise<Response> =>
+      await this.#request(await cluster.to(id), { step: ReleaseStep.groups })
+    return await retrying(cluster.timeoutMs, async inTime => {
+      const responses = await inTime(Promise.all((await inTime(cluster.brokers())).map(ask)))
+      const covered = new Set(responses.flatMap(({ coordinated }) => coordinated))
+      if (responses.some(({ partitions }) => covered.size < partitions)) {
+        throw this.#refusal('some consumer groups have no coordinator; try again', ErrorCode.COORDINATOR_NOT_AVAILABLE)
+      }
+      return new Set(responses.flatMap(({ groups }) => groups))
+    })
   }
 
   /** Both steps may be repeated: a second `begin` only starts another generation. */
@@ -162,7 +177,7 @@ class SlotRelease {
     return response
   }
 
-  #refusal (reason: string): BrokerError {
-    return new BrokerError(ErrorCode.POLICY_VIOLATION, `the slots of ${this.#topic.name} were not released: ${reason}`)
+  #refusal (reason: string, errorCode: ErrorCode = ErrorCode.POLICY_VIOLATION): BrokerError {
+    return new BrokerError(errorCode, `the slots of ${this.#topic.name} were not released: ${reason}`)
   }
 }

@@ -6,12 +6,15 @@
  * 2. `fence`, sent to each partition's leader, makes the partition reject batches that were routed by an earlier
  *    generation, and reports what it holds. Generation 0 only reports.
  * 3. `finish` frees the slots that no producer has asked for since `begin`.
+ *
+ * For its check, the client sends `groups` to every broker. Unlike ListGroups, the responses show whether they cover
+ * all consumer groups. They do not while a coordinator is moving or has failed.
  */
 import { defineApi } from '../api.ts'
 import { partitionError, topicName } from '../pending-message.ts'
-import { bool, int32, int64, int8 } from '../schema.ts'
+import { array, bool, int32, int64, int8, string } from '../schema.ts'
 
-export const ReleaseStep = { begin: 0, fence: 1, finish: 2 } as const
+export const ReleaseStep = { begin: 0, fence: 1, finish: 2, groups: 3 } as const
 
 export const orderedRelease = defineApi({
   key: 10048,
@@ -20,7 +23,7 @@ export const orderedRelease = defineApi({
   flexibleSince: 0,
   request: {
     ...topicName,
-    /** 0 for `begin`, 1 for `fence` and 2 for `finish`. */
+    /** 0 for `begin`, 1 for `fence`, 2 for `finish` and 3 for `groups`. */
     step: int8(),
     /** For `fence` and `finish`: the generation that `begin` returned. */
     generation: int32().or(0),
@@ -40,6 +43,9 @@ export const orderedRelease = defineApi({
     startOffset: int64().or(-1),
     endOffset: int64().or(-1),
     pending: int64().or(0),
-    hasOpenTransaction: bool().or(false)
+    hasOpenTransaction: bool().or(false),
+    /** From `groups`: which of the `partitions` of `__consumer_offsets` this broker leads, and their groups. */
+    coordinated: array(int32()).or([]),
+    groups: array(string()).or([])
   }
 })

@@ -14,7 +14,10 @@ export const orderedSlots = defineApi({
   flexibleSince: 0,
   request: {
     ...topicName,
-    /** An empty list returns all 4,096 slots without assigning any. */
+    /**
+     * An empty list returns all 4,096 slots without assigning any. A client that names generations must not route by
+     * that table, because a release keeps only the slots that were asked for.
+     */
     slots: array(int32()),
     /**
      * The lowest generation of the table that the client accepts. The client then writes `-2 - generation` into the

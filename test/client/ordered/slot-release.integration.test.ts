@@ -4,18 +4,22 @@ import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { slotOf } from '../../../src/base/domain/message-slots.ts'
 import { GroupAdmin } from '../../../src/client/admin/group-admin.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
+import { TopicRouter } from '../../../src/client/cluster/topic-router.ts'
+import { releaseSlots } from '../../../src/client/ordered/slot-release.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { orderedRelease, ReleaseStep } from '../../../src/protocol/apis/ordered-release.ts'
 import { orderedSlots } from '../../../src/protocol/apis/ordered-slots.ts'
-import { openBroker, openClient } from '../../broker/kit.ts'
+import { Brokers } from '../../broker/brokers.ts'
+import { openClient } from '../../broker/kit.ts'
 import { createTopic } from '../../broker/requests.ts'
 import { runHere } from '../../cli/in-process.ts'
 import { until } from '../../until.ts'
+import { openProxiedBroker } from '../outage-kit.ts'
 import { recordsIn } from '../transaction-kit.ts'
 
 t.setTimeout(300_000)
 
-const broker = await openBroker(t, { httpConsole: 'on' })
+const { broker, proxy } = await openProxiedBroker(t, { httpConsole: 'on' })
 const raw = await openClient(t, broker)
 const cluster = new Cluster({ brokers: [broker], timeoutMs: 60_000 })
 t.teardown(() => cluster.close())
@@ -135,4 +139,45 @@ t.test('a client that names no generation pins the slots until an operator vouch
     t.match(await release('--delete-messages'), { code: 7, stderr: /earlier version.*--old-producers-stopped/s })
     t.match(await release('--delete-messages', '--old-producers-stopped'), { code: 0, stdout: /^freed [41] slots? of/ })
   }
+})
+
+t.test('a batch without a response that meets the fence is stored once', async t => {
+  const { producer } = await open(t, 'lost')
+  const step = async (step: number, generation = 0) =>
+    await raw.call(orderedRelease, 0, { name: 'lost', step, generation })
+  const endOffset = async (): Promise<number> => (await step(ReleaseStep.fence)).endOffset
+  for (const value of ['unseen', 'stored']) {
+    const [bytes, end] = [proxy.requestBytes, await endOffset()]
+    if (value === 'stored') proxy.dropResponses()
+    else proxy.goSilent()
+    const sending = producer.sendSingleOrderedMessage('lost', 'anna', null, value)
+    await until(async () => value === 'stored' ? await endOffset() > end : proxy.requestBytes > bytes)
+    const { generation } = await step(ReleaseStep.begin)
+    await until(async () => (await step(ReleaseStep.fence, generation)).errorCode === ErrorCode.NONE)
+    proxy.recover()
+    await sending
+  }
+  t.same((await recordsIn(broker.address, 'lost')).slice(groups.length).map(({ value }) => value), ['unseen', 'stored'])
+})
+
+t.test('nothing is deleted while the coordinator of a lagging group is missing', async t => {
+  const brokers = [...(await Brokers.three(t, { logFlush: 'os' })).running.values()]
+  const client = new RingMQ({ brokers: brokers.map(({ address }) => address) })
+  const whole = new Cluster({ brokers, timeoutMs: 60_000 })
+  const partial = new Cluster({ brokers, timeoutMs: 1000, responseTimeoutMs: 60_000 })
+  t.teardown(async () => {
+    for (const each of [client, whole, partial]) await each.close()
+  })
+  await client.admin().createTopic({ name: 'unread', partitions: 1 })
+  const { offset } = await client.orderedProducer().sendSingleOrderedMessage('unread', 'anna', null, 'a')
+  const admin = new GroupAdmin(whole)
+  for (const group of groups) await admin.commit(group, [{ topic: 'unread', partition: 0, offset: offset + 1 }])
+  await admin.commit('lagging', [{ topic: 'unread', partition: 0, offset }])
+  const { coordinator } = (await admin.find('lagging'))!
+  // Metadata omits a fenced broker, and no other broker lists its groups until they have a new coordinator.
+  partial.brokers = async () => (await whole.brokers()).filter(({ id }) => id !== coordinator.id)
+
+  const release = async (cluster: Cluster) => await releaseSlots(new TopicRouter(cluster), 'unread', { deleteMessages })
+  await t.rejects(release(partial), { code: 'COORDINATOR_NOT_AVAILABLE' })
+  await t.rejects(release(whole), refusal(/group lagging has not committed all/))
 })

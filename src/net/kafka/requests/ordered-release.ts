@@ -1,8 +1,9 @@
-/** OrderedRelease: passes each step to the controller or to a partition. */
+/** OrderedRelease: passes each step to the controller, to a partition or to the group coordinators. */
 import { noActor, type SlotsReleased, type TopicImage } from '../../../actors/controller/messages.ts'
+import type { GroupsListed } from '../../../actors/groups/messages.ts'
 import type { SlotsFenced } from '../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
-import { isInternal } from '../../../base/domain/internal-topics.ts'
+import { groupsTopic, isInternal } from '../../../base/domain/internal-topics.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import { type orderedRelease, ReleaseStep } from '../../../protocol/apis/ordered-release.ts'
 import { noPartition, openPartition } from '../../gateway/metadata-cache.ts'
@@ -10,6 +11,7 @@ import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
 import { askController } from './ask-controller.ts'
 import { askOne } from './ask-one.ts'
+import { askSeveral } from './ask-several.ts'
 
 type Request = RequestOf<typeof orderedRelease>
 type Response = ResponseOf<typeof orderedRelease>
@@ -21,6 +23,7 @@ export function handleOrderedRelease (exchange: Exchange, request: Request, cont
   const topic = context.metadata.find(name, topicId)
   if (topic === undefined || isInternal(topic)) exchange.respond({ errorCode: noPartition(topic, name === '') })
   else if (step === ReleaseStep.fence) fence(exchange, request, topic, context)
+  else if (step === ReleaseStep.groups) listGroups(exchange, context)
   else if (step === ReleaseStep.begin || step === ReleaseStep.finish) {
     const what = step === ReleaseStep.begin ? { oldProducersStopped } : { finishes: generation }
     askController<SlotsReleased, Response>(
@@ -55,4 +58,22 @@ function fence (
     errorCode => ({ errorCode }),
     reply => reply
   )
+}
+
+function listGroups (exchange: Exchange, context: RequestContext): void {
+  const { metadata } = context
+  const partitions = metadata.byName(groupsTopic.name)?.partitions ?? []
+  const led = partitions.flatMap(({ leader, actor }, index) =>
+    leader === metadata.cluster.self && actor !== noActor ? [{ index, target: actor }] : []
+  )
+  const requests = led.map(({ target }) => ({ target, body: { kind: 'list-groups', states: [], types: [] } as const }))
+  askSeveral(exchange, context, requests, deadlineMs, (replies): Response => {
+    if (replies.some(({ kind }) => kind === 'undeliverable')) return { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
+    return {
+      errorCode: ErrorCode.NONE,
+      partitions: partitions.length,
+      coordinated: led.map(({ index }) => index),
+      groups: replies.flatMap(reply => (reply as GroupsListed).groups.map(({ groupId }) => groupId))
+    }
+  })
 }
