@@ -186,12 +186,16 @@ export class Flows {
     const { calls } = this
     const id = this.#recent(client)
     const action = client.pick('kick-tube', 'kick', 'cancel', 'cancel', 'reserve', 'limit')
-    client.world.note('jobs', 0, () => `${client.name}: ${action} ${id}`)
+    client.world.note(`${action}-sent`, client.leaderOf(0)?.number ?? 0, () => `${client.name}: job ${id}`)
     if (action === 'limit' || id === undefined) this.#setLimits(client.pick(...flowTubes), next)
     else if (action === 'kick-tube') calls.call(client, jobTubes, 0, { tube: client.pick(...flowTubes), kick: 2 }, next)
     else if (action === 'reserve') {
       const claim = { id, token: calls.nextToken(), limit: 1, maxWaitMs: 0 }
-      calls.reserve(client, claim, held => this.#workers[0]!.work(held ?? [], next))
+      calls.reserve(
+        client,
+        claim,
+        held => new FlowWorker({ ...this.#options, client, calls, tubes: [], pauseMs: 0 }).work(held ?? [], next)
+      )
     } else calls.call(client, jobFinish, 1, { jobs: [{ id, to: action === 'kick' ? to.ready : to.deleted }] }, next)
   }
 

@@ -73,7 +73,7 @@ export class OneRunPerTick implements Invariant {
   stepped (group: GroupView, step: TimedStep): void {
     let runs = runsOf(step)
     for (const one of step.entries) {
-      if (one.row?.tube !== '') this.#followJob(one)
+      if ((one.row ?? one.after)?.tube !== '') this.#followJob(one)
       if ((one.row ?? one.after)?.state !== RowState.schedule) continue
       const name = (one.row ?? one.after)!.optional.name!
       const own = runs.filter(run => run.name === name)

@@ -36,6 +36,27 @@ function ignoreOpenSignals (): () => void {
   )
 }
 
+/** A new signal goes before those that wait for a transaction. */
+function overtakeOpenSignals (): () => void {
+  let isOvertaking = false
+  return undoAll(
+    override(Signals.prototype, 'add', truth =>
+      function (this: Signals, id, signal) {
+        isOvertaking = this.awaitsTransaction(signal.target)
+        truth.call(this, id, signal)
+      }),
+    override(SignalQueues.prototype, 'add', truth =>
+      function (this: SignalQueues, id, signal) {
+        truth.call(this, id, signal)
+        const { actions } = this.of(signal.target)!
+        for (const [earlier, action] of isOvertaking ? [...actions].slice(0, -1) : []) {
+          actions.delete(earlier)
+          actions.set(earlier, action)
+        }
+      })
+  )
+}
+
 /** The signals end in one batch, and their targets change in the next. */
 function splitSteps (): () => void {
   return override(Signals.prototype, 'appendStep', truth =>
@@ -91,11 +112,11 @@ export const workflows: readonly Mutation[] = [
     inject: ignoreOpenSignals
   },
   {
-    name: 'overtake-open-rows',
+    name: 'overtake-open-signals',
     bug: 'signals are resolved without waiting for an open transaction before them',
     scenario: 'signal-races',
     seed: 1,
-    inject: () => override(Signals.prototype, 'isOpen', () => () => false)
+    inject: overtakeOpenSignals
   },
   {
     name: 'split-step',
@@ -189,14 +210,14 @@ export const workflows: readonly Mutation[] = [
   {
     name: 'free-slots-silently',
     bug: 'the end of a reservation does not wake the claims that wait for its slot',
-    scenario: 'flow-failovers',
+    scenario: 'full-tubes',
     seed: 1,
     inject: () => override(Claims.prototype, 'slotFreed', () => nothing)
   },
   {
     name: 'forget-cancellations',
     bug: 'a new leader does not continue the cancellation of a flow',
-    scenario: 'flow-failovers',
+    scenario: 'cancel-and-kill',
     seed: 1,
     inject: () =>
       overrideWithin(Placement.prototype, 'step', () => override(Cancellations.prototype, 'placed', () => nothing))

@@ -18,6 +18,8 @@ const clients: WorkflowsShape = {
   zoneHours: [-7, -8, -9]
 }
 
+const slowLinks = { latencyMs: 40, loses: 0, doubles: 0, delays: 0 }
+
 const only = (changes: Partial<WorkflowsShape>): Partial<Shape> => ({
   producers: [],
   consumers: 0,
@@ -32,18 +34,41 @@ export const workflows = {
     story: 'signals arrive, also in transactions, while the bodies of their targets are read',
     subject: 'conditions',
     shape: { ...only({ bodiesMs: 100, pauseMs: 100 }), ...alone },
-    script: [{ waitMs: 3000 }]
+    script: [{ waitMs: 1500 }]
   },
   'disputed-zone': {
     story: 'schedules are set again and again, and pass between leaders whose zone tables differ',
     subject: 'conditions',
-    shape: only({ pauseMs: 300 }),
-    script: [{ waitMs: 1500 }, { handTo: 'second' }, { waitMs: 1500 }, { handTo: 'first' }, { waitMs: 1500 }]
+    shape: only({ pauseMs: 100, workers: 0, rate: 100 }),
+    script: [{ handTo: 'second' }, { waitMs: 1200 }, { handTo: 'third' }, { waitMs: 1200 }]
   },
   'flow-failovers': {
     story: 'the leader of the job queue changes while flows run and are cancelled, and tubes are at their limits',
     subject: 'jobs',
     shape: only({}),
-    script: [{ waitMs: 1000 }, ...times(2, { handTo: 'second' }, { waitMs: 700 }, { handTo: 'first' }, { waitMs: 700 })]
+    script: times(2, { handTo: 'second' }, { waitMs: 700 }, { handTo: 'first' }, { waitMs: 700 })
+  },
+  'cancel-and-kill': {
+    story: 'the leader of the job queue is killed between the cancellation of a job and that of its flow',
+    subject: 'jobs',
+    shape: {
+      ...only({ workers: 0, concurrency: 20, keyConcurrency: 0, rate: 100, burst: 0 }),
+      weather: slowLinks,
+      // Relocation would make the leader look at the jobs again.
+      config: { logSegmentBytes: 1 << 20 }
+    },
+    script: times(3, { awaitNext: 'cancel-sent', on: 'leader' }, { waitMs: 40 }, { fault: 'kill', on: 'leader' })
+  },
+  'full-tubes': {
+    story: 'jobs pile up without workers, and then pass through their limits one by one',
+    subject: 'jobs',
+    shape: { ...only({ workers: 0 }), ...alone },
+    script: [{ waitMs: 2500 }]
+  },
+  'wrong-date': {
+    story: 'a broker starts with a date that is hours ahead, runs its schedules, and has its clock put back',
+    subject: 'conditions',
+    shape: { ...only({ pauseMs: 500 }), ...alone },
+    script: [{ fault: 'wrong-date', on: 'first', forMs: 2000 }]
   }
 } as const satisfies Record<string, Scenario>
