@@ -1,4 +1,5 @@
 /** Converts between the jobs of the brokers' client and those of a storage, which omit the fields that do not apply. */
+import { tickOfRunKey } from '../base/timing/timing.ts'
 import { invalidArgument } from '../client/errors/error.ts'
 import type { ClaimedJob, SeenJob as JobSeen, TubeCounts, TubeLimits } from '../client/jobs/job-client.ts'
 import type { JobStatus } from '../client/jobs/job-status.ts'
@@ -15,10 +16,16 @@ export function tubeOf (topic: string): string {
 const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
 export function stored (
-  { id, tube, body, priority, ttrMs, attempts, crashes, key, keepsResult }: ClaimedJob
+  { id, tube, body, priority, ttrMs, attempts, crashes, key, keepsResult, runKey }: ClaimedJob
 ): StoredJob {
   const job = { id, topic: tube, body: bufferOf(body), priority, ttrMs, attempts, crashes }
-  return key === '' && !keepsResult ? job : { ...job, ...key !== '' && { key }, ...keepsResult && { keepsResult } }
+  if (key === '' && !keepsResult && runKey === '') return job
+  return {
+    ...job,
+    ...key !== '' && { key },
+    ...keepsResult && { keepsResult },
+    ...runKey !== '' && { schedule: tickOfRunKey(runKey) }
+  }
 }
 
 /** Returns no job for one that is done, because a storage shows only the status of such a job. */

@@ -3,6 +3,7 @@
  * serves storages that change their jobs synchronously and atomically, which can therefore count children instead of
  * deriving the counts. A job with `keep` outside a flow is treated as a job without relatives.
  */
+import { tickOfRunKey } from '../base/timing/timing.ts'
 import { resultsBytesMax, resultsMax } from './bounds.ts'
 import type { JobState, Outcome, StoredJob } from './storage.ts'
 import type { ChildFailurePolicy, NewFlowJob, StoredChild, StoredStatus } from './storage-features.ts'
@@ -182,8 +183,17 @@ export function admitResult (budget: ResultBudget, outcome: Outcome): { result: 
 /** The bytes that a finished job counts in the budget besides its result. */
 export const finishedJobBytes = 500
 
-/** Adds what a worker must know of a job's options. */
+/**
+ * Adds what a worker must know of a job's options.
+ * @param runKey  the job's unique id, if a schedule has put it
+ */
 export const withOptions = (
   job: StoredJob,
-  { key, keepMs, parent }: Pick<JobNode, 'keepMs' | 'parent'> & { readonly key: string }
-): StoredJob => ({ ...job, ...key !== '' && { key }, ...(keepMs > 0 || parent !== 0) && { keepsResult: true } })
+  { key, keepMs, parent }: Pick<JobNode, 'keepMs' | 'parent'> & { readonly key: string },
+  runKey: string | undefined
+): StoredJob => ({
+  ...job,
+  ...key !== '' && { key },
+  ...(keepMs > 0 || parent !== 0) && { keepsResult: true },
+  ...runKey !== undefined && { schedule: tickOfRunKey(runKey) }
+})

@@ -41,6 +41,7 @@ const noExtras: Readonly<Extras> = {
   lastError: '',
   progress: undefined,
   isResultDropped: false,
+  isRun: false,
   isExpiring: false
 }
 
@@ -113,6 +114,11 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     const isBlocked = relatives !== undefined && relatives.unfinishedChildren > 0
     this.#enter(row, isBlocked ? 'blocked' : delayMs > 0 ? 'delayed' : 'ready', delayMs)
     return row
+  }
+
+  /** Records that a schedule has put the job. */
+  markRun (row: Row): void {
+    this.#extrasOf(row).isRun = true
   }
 
   /** Starts or extends a reservation. */

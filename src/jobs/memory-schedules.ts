@@ -83,7 +83,10 @@ export class MemorySchedules {
       stateOf: id => this.#jobs.row(id)?.state,
       put: uniqueId => {
         const job = { ...schedule.job, delayMs: 0, uniqueId }
-        return this.#jobs.holderOf(job) === undefined ? this.#jobs.insert(job).id : undefined
+        if (this.#jobs.holderOf(job) !== undefined) return undefined
+        const row = this.#jobs.insert(job)
+        this.#jobs.markRun(row)
+        return row.id
       }
     })
     this.#add(schedule)

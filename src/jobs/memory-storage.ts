@@ -276,7 +276,7 @@ export class MemoryStorage implements JobStorage {
   }
 }
 
-function stored ({ id, topic, body, priority, ttrMs, attempts, crashes, extras }: Row): StoredJob {
+function stored ({ id, topic, body, priority, ttrMs, attempts, crashes, uniqueId, extras }: Row): StoredJob {
   const job = { id, topic: topic.name, body: Buffer.from(body), priority, ttrMs, attempts, crashes }
-  return extras === undefined ? job : withOptions(job, extras)
+  return extras === undefined ? job : withOptions(job, extras, extras.isRun ? uniqueId : undefined)
 }

@@ -13,6 +13,8 @@ export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
   lastError: string
   progress: Buffer | undefined
   isResultDropped: boolean
+  /** Whether a schedule has put the job. */
+  isRun: boolean
   /** Whether the job is finished and unpinned. */
   isExpiring: boolean
 }

@@ -128,8 +128,9 @@ export class MySQLSchedules {
     if (uniqueId !== undefined && await this.#puts.holderOf(session, topic, uniqueId) === undefined) {
       const { insertId } = await session.run(
         `INSERT INTO ${jobs}
-          (topic, state, sort_key, priority, ttr_ms, wait_ms, body, body_rest, unique_id, kind, keep_ms)
-        SELECT topic, 'ready', priority, priority, ttr_ms, 0, body, body_rest, ?, IF(keep_ms > 0, 'kept', NULL), keep_ms
+          (topic, state, sort_key, priority, ttr_ms, wait_ms, body, body_rest, unique_id, is_run, kind, keep_ms)
+        SELECT topic, 'ready', priority, priority, ttr_ms, 0, body, body_rest, ?, TRUE,
+          IF(keep_ms > 0, 'kept', NULL), keep_ms
         FROM ${schedules} WHERE name = ?`,
         [Buffer.from(uniqueId), name]
       )

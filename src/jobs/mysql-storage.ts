@@ -5,6 +5,7 @@
  * job, the end of the delay of a blocked job, and 0 for a buried job, so one index serves claims, sweeps and peeks.
  * Claims depend on that index: a locking read that has to sort locks all ready jobs, and other workers then find none.
  */
+import { tickOfRunKey } from '../base/timing/timing.ts'
 import type { Duration } from '../client/arguments.ts'
 import { invalidArgument } from '../client/errors/error.ts'
 import { checkedCount, checkedTimeout, checkOptions } from './arguments.ts'
@@ -429,6 +430,7 @@ function stored (row: Row): StoredJob {
     ttrMs: Number(row['ttr_ms']),
     attempts: Number(row['attempts']),
     crashes: row['crashes'] === undefined ? undefined : Math.min(Number(row['crashes']), Number(row['attempts'])),
-    ...(isChild(row) || Number(row['keep_ms']) > 0) && { keepsResult: true }
+    ...(isChild(row) || Number(row['keep_ms']) > 0) && { keepsResult: true },
+    ...Number(row['is_run']) === 1 && { schedule: tickOfRunKey(String(row['unique_id'])) }
   }
 }

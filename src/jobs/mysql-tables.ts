@@ -32,6 +32,7 @@ const additions = {
     clauses: [
       "kind ENUM('kept', 'root', 'child', 'orphan') CHARACTER SET ascii",
       'keep_ms BIGINT',
+      'is_run BOOLEAN',
       'last_error VARBINARY(256)',
       'progress VARBINARY(1024)'
     ],

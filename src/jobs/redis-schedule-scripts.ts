@@ -80,7 +80,7 @@ return 1
     `
 local puts = ARGV[6] and not holderOf(ARGV[8])
 if puts then
-  local job = { priority = tonumber(ARGV[9]), ttr = tonumber(ARGV[10]), keep = tonumber(ARGV[11]) }
+  local job = { priority = tonumber(ARGV[9]), ttr = tonumber(ARGV[10]), keep = tonumber(ARGV[11]), isRun = true }
   put(keys, ARGV[7], job, redis.call('HGET', base .. 'templates', name), 0, ARGV[8])
 end
 store(puts and ARGV[6] or ARGV[3], ARGV[4], ARGV[5])

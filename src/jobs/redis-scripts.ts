@@ -20,7 +20,8 @@ local function isHeld (id, job, token)
 end
 `
 
-const keepsResult = '(job.parent or (job.keep or 0) > 0) and 1 or 0'
+/** Whether the job keeps its result, and its unique id if a schedule has put it, or else 0. */
+const options = '(job.parent or (job.keep or 0) > 0) and 1 or 0, job.isRun and job.unique or 0'
 
 export const scripts = {
   /** Takes for each job: id, priority, delay, TTR, body, unique id or '', keep or ''. Returns the jobs' ids. */
@@ -41,7 +42,7 @@ return ids
 `
   ),
 
-  /** Takes count and token. Returns for each job: id, priority, TTR, attempts, crashes, body, keepsResult. */
+  /** Takes count and token. Returns for each job: id, priority, TTR, attempts, crashes, body, and the options. */
   claim: script(
     'allow-oom',
     `
@@ -51,7 +52,7 @@ for _, id in ipairs(redis.call('ZRANGE', keys.ready, 0, ARGV[1] - 1)) do
   job.attempts = job.attempts + 1
   move(keys, id, job, 'reserved', job.ttr, ARGV[2])
   for _, value in ipairs({
-    id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id), ${keepsResult}
+    id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id), ${options}
   }) do found[#found + 1] = value end
 end
 return found
@@ -185,7 +186,7 @@ for _, id in ipairs(ARGV) do
     local isTimed = job.state == 'delayed' or job.state == 'reserved'
     local left = isTimed and math.max(0, redis.call('ZSCORE', keys[job.state], id) - now) or 0
     for _, value in ipairs({
-      id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id), ${keepsResult},
+      id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id), ${options},
       job.state, left, job.error or '', (job.parent or ''):sub(1, 16)
     }) do found[#found + 1] = value end
   end

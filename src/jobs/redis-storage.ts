@@ -2,6 +2,7 @@
  * Stores jobs in Redis, for programs on any machine. Each change is one script (`redis-scripts.ts`), so that no two
  * workers can get the same job.
  */
+import { tickOfRunKey } from '../base/timing/timing.ts'
 import type { Duration } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { checkedTimeout, checkOptions } from './arguments.ts'
@@ -244,7 +245,7 @@ export class RedisStorage implements JobStorage {
   }
 
   async #claim (topic: string, count: number, token: string): Promise<StoredJob[]> {
-    return rows(await this.#topics.run('claim', topic, [count, token]), 7).map(row => stored(topic, row))
+    return rows(await this.#topics.run('claim', topic, [count, token]), 8).map(row => stored(topic, row))
   }
 
   /** Returns how many of the next `count` jobs belong to each topic. */
@@ -268,8 +269,8 @@ export class RedisStorage implements JobStorage {
 
   async #see (topic: string, ids: readonly string[]): Promise<SeenJob[]> {
     if (ids.length === 0) return []
-    return rows(await this.#topics.run('see', topic, ids), 11).map(row => {
-      const [state, remainingMs, lastError, parent] = row.slice(7).map(String) as [
+    return rows(await this.#topics.run('see', topic, ids), 12).map(row => {
+      const [state, remainingMs, lastError, parent] = row.slice(8).map(String) as [
         SeenJob['state'],
         string,
         string,
@@ -294,7 +295,7 @@ const rows = (values: unknown, width: number): unknown[][] =>
 
 const stored = (
   topic: string,
-  [id, priority, ttrMs, attempts, crashes, body, keepsResult]: readonly unknown[]
+  [id, priority, ttrMs, attempts, crashes, body, keepsResult, runKey]: readonly unknown[]
 ): StoredJob => ({
   id: Number(id),
   topic,
@@ -303,5 +304,6 @@ const stored = (
   ttrMs: Number(ttrMs),
   attempts: Number(attempts),
   crashes: Number(crashes),
-  ...keepsResult === 1 && { keepsResult: true }
+  ...keepsResult === 1 && { keepsResult: true },
+  ...runKey !== 0 && { schedule: tickOfRunKey(String(runKey)) }
 })

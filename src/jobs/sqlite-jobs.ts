@@ -34,6 +34,8 @@ interface Row {
   readonly key?: string | null
   readonly keep_ms?: number | null
   readonly parent?: number | null
+  readonly is_run?: number | null
+  readonly unique_id?: string | null
 }
 
 interface SeenRow extends Row {
@@ -54,7 +56,7 @@ const reserving = `
   UPDATE {jobs} SET state = 'reserved', rank = ? + ttr_ms, wait_ms = ttr_ms, attempts = attempts + 1, token = ?,
     progress = NULL, crashes = min(crashes, attempts) -- older versions kick a job without resetting its crashes
   WHERE id = ? RETURNING id, topic, priority, attempts, crashes, ttr_ms`
-const reservingWithOptions = `${reserving}, key, keep_ms, parent`
+const reservingWithOptions = `${reserving}, key, keep_ms, parent, is_run, unique_id`
 
 export const stateOf = (state: RowState): NodeState => state === 'keyed' ? 'ready' : state
 
@@ -214,10 +216,12 @@ export class SQLiteJobs {
     return counts
   }
 
-  #stored ({ id, topic, priority, ttr_ms: ttrMs, attempts, crashes, key, keep_ms: keepMs, parent }: Row): StoredJob {
+  #stored (row: Row): StoredJob {
+    const { id, topic, priority, ttr_ms: ttrMs, attempts, crashes, key, keep_ms: keepMs, parent } = row
     const job = { id, topic, body: this.body(id), priority, ttrMs, attempts, crashes: Math.min(crashes, attempts) }
-    if ((key ?? keepMs ?? parent ?? null) === null) return job
-    return withOptions(job, { key: key ?? '', keepMs: keepMs ?? 0, parent: parent ?? 0 })
+    const runKey = row.is_run === 1 ? row.unique_id! : undefined
+    if ((key ?? keepMs ?? parent ?? runKey) === undefined) return job
+    return withOptions(job, { key: key ?? '', keepMs: keepMs ?? 0, parent: parent ?? 0 }, runKey)
   }
 
   #seen (row: SeenRow): SeenJob {

@@ -102,6 +102,9 @@ export class SQLiteSchedules {
     const { priority, ttrMs, key, keepMs, body } = this.#file.get<JobRow>(sql, name)!
     const options = { key: key ?? undefined, keepMs: keepMs ?? undefined }
     const job = { topic, body: bufferOf(body), priority, delayMs: 0, ttrMs, uniqueId, ...options }
-    return this.#nodes.holderOf(job) === undefined ? this.#nodes.insert(job) : undefined
+    if (this.#nodes.holderOf(job) !== undefined) return undefined
+    const id = this.#nodes.insert(job)
+    this.#file.run('UPDATE {jobs} SET is_run = 1 WHERE id = ?', id)
+    return id
   }
 }

@@ -118,6 +118,7 @@ export function addFeatures (database: Database, { jobs }: Tables): void {
     ALTER TABLE ${featuresJobs} ADD COLUMN buried_descendants INTEGER;
     ALTER TABLE ${featuresJobs} ADD COLUMN is_result_dropped INTEGER;
     ALTER TABLE ${featuresJobs} ADD COLUMN is_expiring INTEGER;
+    ALTER TABLE ${featuresJobs} ADD COLUMN is_run INTEGER;
     CREATE INDEX ringmq_jobs_by_key ON ${featuresJobs} (topic, key, rank) WHERE state = 'keyed';
     CREATE INDEX ringmq_jobs_by_parent ON ${featuresJobs} (parent) WHERE parent IS NOT NULL;
     CREATE INDEX ringmq_jobs_by_expiry ON ${featuresJobs} (rank) WHERE is_expiring = 1;

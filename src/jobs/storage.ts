@@ -25,6 +25,7 @@
  *
  * Objects that a storage returns omit the optional fields that do not apply, rather than setting them to undefined.
  */
+import type { JobTick } from '../base/timing/timing.ts'
 import type { NewJob } from './new-job.ts'
 import type { FlowStorage, LimitStorage, ResultStorage, ScheduleStorage } from './storage-features.ts'
 
@@ -63,6 +64,8 @@ export interface StoredJob extends JobKey {
   readonly key?: string | undefined
   /** True if the job's result will be stored, because it was put with `keep` or is a child in a flow. */
   readonly keepsResult?: boolean | undefined
+  /** The schedule that has put the job, and the tick that it runs for. */
+  readonly schedule?: JobTick | undefined
 }
 
 /** A job that was inspected without reserving it. */

@@ -30,6 +30,8 @@ const numberTags = {
   outcome: 16,
   /** The tick of a schedule's last run. */
   lastTickMs: 20,
+  /** 1 for a job that a schedule has put. Its idempotency key names the tick. */
+  isRun: 21,
   /** Where a compressed body lies in its pack, see packs.ts. */
   pack: 26
 } as const

@@ -39,7 +39,9 @@ export const reservedJob = {
   /** The tenant that the job belongs to, or empty. */
   key: string().tagged(2),
   /** Whether the broker would store the job's result. */
-  keepsResult: bool().tagged(3)
+  keepsResult: bool().tagged(3),
+  /** If a schedule has put the job, `NAME@TICK`: its name, and the tick in milliseconds since 1970. */
+  runKey: string().tagged(12)
 }
 
 export const jobStatus = {

@@ -141,7 +141,7 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
 
   t.test('a program that could not add the columns notices when another one upgrades the tables', async t => {
     await open(t, server.url, 'old')
-    await database.run(`ALTER TABLE old_jobs DROP kind, DROP keep_ms, DROP last_error, DROP progress,
+    await database.run(`ALTER TABLE old_jobs DROP kind, DROP keep_ms, DROP is_run, DROP last_error, DROP progress,
       MODIFY state ENUM('delayed', 'ready', 'reserved', 'buried') CHARACTER SET ascii NOT NULL`)
     await database.run('CREATE USER worker@localhost')
     await database.run('CREATE DATABASE older')

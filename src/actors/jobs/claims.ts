@@ -465,5 +465,6 @@ export function describe (row: number, { rows }: PendingStore): Omit<ClaimedJob,
   }
   if (!rows.optional.has(row)) return job
   const key = rows.optional.text(row, 'key')
-  return Object.assign(job, key !== '' && { key }, keepsResult(rows, row) && { keepsResult: true })
+  const run = rows.optional.number(row, 'isRun') === 1 && { runKey: jobs.idempotencyKey(row) }
+  return Object.assign(job, key !== '' && { key }, keepsResult(rows, row) && { keepsResult: true }, run)
 }

@@ -178,7 +178,9 @@ const jobsClaimed: MessageCodec<JobsClaimed> = {
   code: 33,
   size: ({ jobs }) => {
     let bytes = 12
-    for (const { key, tube, body } of jobs) bytes += 40 + textBytes(key ?? null) + textBytes(tube) + body.length
+    for (const { key = null, runKey = null, tube, body } of jobs) {
+      bytes += 40 + textBytes(key) + textBytes(runKey) + textBytes(tube) + body.length
+    }
     return bytes
   },
   write: ({ correlation, errorCode, jobs }, memory, offset) => {
@@ -186,7 +188,7 @@ const jobsClaimed: MessageCodec<JobsClaimed> = {
     fields.putInt32(correlation)
     fields.putInt32(errorCode)
     fields.putInt32(jobs.length)
-    for (const { id, priority, ttrMs, attempts, crashes = 0, keepsResult, key, tube, body } of jobs) {
+    for (const { id, priority, ttrMs, attempts, crashes = 0, keepsResult, key, runKey, tube, body } of jobs) {
       fields.putFloat64(id)
       fields.putFloat64(priority)
       fields.putFloat64(ttrMs)
@@ -194,6 +196,7 @@ const jobsClaimed: MessageCodec<JobsClaimed> = {
       fields.putInt32(crashes)
       fields.putInt32(keepsResult === true ? 1 : 0)
       fields.putText(key ?? null)
+      fields.putText(runKey ?? null)
       fields.putText(tube)
       fields.putBytes(body)
     }
@@ -212,6 +215,7 @@ const jobsClaimed: MessageCodec<JobsClaimed> = {
         crashes: fields.int32(),
         keepsResult: fields.int32() !== 0,
         key: fields.text() ?? undefined,
+        runKey: fields.text() ?? undefined,
         tube: fields.text()!,
         body: fields.bytes()
       }))

@@ -60,7 +60,7 @@ export class JobRuns implements Runs {
     const applied = newJobs.admit(job.tube, job.idempotencyKey)
     if (applied === undefined) return undefined
     const id = ++state.highestJob
-    const columns = { ...job, due: atOnce, state: RowState.job, optional: { key, keepMs } }
+    const columns = { ...job, due: atOnce, state: RowState.job, optional: { key, keepMs, isRun: 1 } }
     entries.putJob(id, columns, writeBody(entries, payload, dateMs))
     bodies.keep(id, payload)
     return { id, applied }

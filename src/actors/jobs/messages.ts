@@ -116,6 +116,8 @@ export interface ClaimedJob {
   readonly key?: string | undefined
   /** Whether a result would be stored, because the job has `keepMs` or a parent. Workers send none if not. */
   readonly keepsResult?: boolean | undefined
+  /** `NAME@TICK`, if a schedule has put the job. */
+  readonly runKey?: string | undefined
   /** The bytes are borrowed. */
   readonly body: Uint8Array
 }

@@ -111,6 +111,7 @@ const described = {
   crashes: mayCount,
   key: mayText,
   keepsResult: mayFlag,
+  runKey: mayText,
   body: isBytes
 }
 const claimedJob = objectOf<ClaimedJob>(described)

@@ -53,6 +53,20 @@ export const hasSameTicks = (a: Timing, b: Timing): boolean =>
 /** Returns the idempotency key of the job that a tick puts. */
 export const runKey = (name: string, tickMs: number): string => `${name}@${tickMs}`
 
+/** The tick that has put a job. */
+export interface JobTick {
+  /** The name of the schedule. */
+  readonly name: string
+  /** The time for which the run was planned, in milliseconds since 1970. After an outage it is long past. */
+  readonly tickMs: number
+}
+
+/** Reads the text of {@link runKey}. */
+export function tickOfRunKey (key: string): JobTick {
+  const at = key.lastIndexOf('@')
+  return { name: key.slice(0, at), tickMs: Number(key.slice(at + 1)) }
+}
+
 /** Returns why a schedule cannot have this name, or undefined if it can. */
 export function scheduleNameProblem (name: string): string | undefined {
   const isValid = name !== '' && name.isWellFormed() && Buffer.byteLength(name) <= scheduleNameBytesMax

@@ -160,13 +160,17 @@ export function seenAsJson (job: SeenJob): object {
 }
 
 /** A UTF-8 body is shown as text, and any other body in base64 as `bodyBase64`. */
-export const jobAsJson = ({ id, tube, priority, ttrMs, attempts, key, body }: ClaimedJob, name = 'body'): object => ({
+export const jobAsJson = (
+  { id, tube, priority, ttrMs, attempts, key, runKey, body }: ClaimedJob,
+  name = 'body'
+): object => ({
   id,
   tube,
   priority,
   ttrMs,
   attempts,
   key: key || undefined,
+  runKey: runKey || undefined,
   ...bytesAsJson(name, body)
 })
 

@@ -68,6 +68,8 @@ export interface ClaimedJob {
   readonly key: string
   /** Whether the broker would store a result. */
   readonly keepsResult: boolean
+  /** `NAME@TICK` if a schedule has put the job, or ''. */
+  readonly runKey: string
   readonly body: Uint8Array
 }
 

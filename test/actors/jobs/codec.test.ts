@@ -88,6 +88,7 @@ const messages: readonly Hot[] = [
       attempts: 3,
       crashes: 2,
       keepsResult: size === 1,
+      runKey: size === 1 ? 'Bücher@1700000000000' : undefined,
       key: size === 0 ? undefined : 'Zoë',
       body: new Uint8Array(size).fill(9)
     }))

@@ -55,6 +55,7 @@ export function schedules (check: Check): void {
     await Promise.all([...connections, ...connections].map(async other => await other.sweep(['a'])))
     const [job] = await takeSoon(storage, 'a')
     t.match(job, { ...bodyOf('report'), priority: 7, ttrMs: 100 * hourMs, keepsResult: true })
+    t.strictSame(job!.schedule, { name: 'report', tickMs: nextTickMs })
     t.strictSame(await take(storage, 'a'), [])
     t.strictSame(await storage.put([newJob('a', { uniqueId: `report@${nextTickMs}` })]), [job!.id])
 
@@ -62,7 +63,9 @@ export function schedules (check: Check): void {
       newJob('a', { ...bodyOf('by hand'), ttrMs: 100 * hourMs, uniqueId: `report@${nextTickMs + hourMs}` })
     ])
     await passHours(storage, subject, 1)
-    t.strictSame(bodiesOf(await take(storage, 'a', 9)), ['by hand'], 'a tick whose unique id is taken puts nothing')
+    const taken = await take(storage, 'a', 9)
+    t.strictSame(bodiesOf(taken), ['by hand'], 'a tick whose unique id is taken puts nothing')
+    t.equal(taken[0]!.schedule, undefined)
     await passHours(storage, subject, 1)
     t.strictSame([await storage.deleteSchedule('report'), await storage.deleteSchedule('report')], [true, false])
     t.strictSame(await passHours(storage, subject, 1), [])

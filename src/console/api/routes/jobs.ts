@@ -72,7 +72,7 @@ export const jobRoutes = [
     if (signal.aborted && claimed.length > 0) {
       await jobs.finish(claimed.map(({ id }) => ({ id, token, to: 'ready', postpone: true })))
     }
-    return { items: claimed.map(job => ({ ...job, key: job.key || null, body: showBytes(job.body, query), token })) }
+    return { items: claimed.map(job => ({ ...job, ...keysOf(job), body: showBytes(job.body, query), token })) }
   }),
 
   route(schemas.kickJobs, async (door, { params: { tube }, body: { limit = Infinity, dryRun } }) => {
@@ -124,12 +124,17 @@ function showTube (tube: TubeCounts, sample: Samples): schemas.Tube {
   return { ...counts, heldBy: tube.heldBy ?? null, inRate, outRate, findings: tubeFindings(tube) }
 }
 
+const keysOf = ({ key, runKey }: Pick<SeenJob, 'key' | 'runKey'>): Pick<schemas.Job, 'key' | 'runKey'> => ({
+  key: key || null,
+  runKey: runKey || null
+})
+
 function showJob (job: SeenJob, showing: Showing): schemas.Job {
   const { delayMs, body, progress, ...facts } = job
   const isDone = job.state === 'done'
   return {
     ...facts,
-    key: job.key || null,
+    ...keysOf(job),
     lastError: job.lastError || null,
     parent: job.parent || null,
     outcome: job.outcome ?? null,

@@ -102,6 +102,7 @@ const reserved = {
   crashes: doc(v.number(), 'The reservations that ended because the time to run expired or the worker was lost.'),
   key: v.nullable(v.string()),
   keepsResult: doc(v.boolean(), 'Whether a result is stored, because the job was put with `keep` or has a parent.'),
+  runKey: doc(v.nullable(v.string()), '`NAME@TICK` if a schedule has put the job; the tick is in milliseconds.'),
   body: bytes
 }
 
