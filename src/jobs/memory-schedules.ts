@@ -80,7 +80,8 @@ export class MemorySchedules {
   #step (schedule: Schedule, nowMs: number): void {
     this.#order.remove(schedule)
     schedule.progression = step(schedule.name, schedule.timing, schedule.progression, nowMs, {
-      stateOf: id => this.#jobs.row(id)?.state,
+      topic: schedule.job.topic,
+      find: id => this.#jobs.node(id),
       put: uniqueId => {
         const job = { ...schedule.job, delayMs: 0, uniqueId }
         if (this.#jobs.holderOf(job) !== undefined) return undefined

@@ -11,7 +11,7 @@ import { bodyPartBytesMax, checkBodies, type MySQLPuts } from './mysql-puts.ts'
 import { type MySQLTables, now } from './mysql-tables.ts'
 import type { NewSchedule, SeenSchedule } from './storage-features.ts'
 import type { SeenJob } from './storage.ts'
-import { fullRetryMs, planStep, type Progression, sweepStepsMax, tooManySchedules } from './ticking.ts'
+import { fullRetryMs, isRunning, planStep, type Progression, sweepStepsMax, tooManySchedules } from './ticking.ts'
 
 const progressionColumns = 'due_ms, utc_offset_ms, since_ms, last_run, dropped_ticks'
 const isAhead = `since_ms > ${now} + ${aheadMsMax}`
@@ -121,9 +121,9 @@ export class MySQLSchedules {
   async #step (session: Session, row: Row): Promise<void> {
     const { jobs, schedules } = this.#tables
     const [name, topic, before] = [row['name'] as Buffer, String(row['topic']), progressionOf(row)]
-    const [last] = await session.rows(`SELECT state FROM ${jobs} WHERE id = ?`, [before.lastRun])
-    const lastState = last?.['state'] as SeenJob['state'] | undefined
-    const { uniqueId, after } = planStep(String(name), timingOf(row), before, Number(row['now_ms']), lastState)
+    const [last] = await session.rows(`SELECT topic, state FROM ${jobs} WHERE id = ?`, [before.lastRun])
+    const runs = isRunning(last && { topic: String(last['topic']), state: last['state'] as SeenJob['state'] }, topic)
+    const { uniqueId, after } = planStep(String(name), timingOf(row), before, Number(row['now_ms']), runs)
     let run: number | undefined
     if (uniqueId !== undefined && await this.#puts.holderOf(session, topic, uniqueId) === undefined) {
       const { insertId } = await session.run(

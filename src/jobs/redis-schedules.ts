@@ -12,7 +12,7 @@ import { RingMQError } from '../client/errors/error.ts'
 import { type Argument, type RedisTopics, textOf } from './redis-topics.ts'
 import type { NewSchedule, SeenSchedule } from './storage-features.ts'
 import type { SeenJob } from './storage.ts'
-import { fullRetryMs, planStep, type Progression, tooManySchedules } from './ticking.ts'
+import { fullRetryMs, isRunning, planStep, type Progression, tooManySchedules } from './ticking.ts'
 
 /** The stored form of a schedule, as JSON. */
 interface ScheduleRecord extends Progression {
@@ -111,7 +111,8 @@ export class RedisSchedules {
     const { name, rule, priority, ttrMs, keepMs, lastRun, lastTopic } = record
     const lastState = await this.#topics.run('stateOf', lastTopic, [textOf(lastRun)]) as Buffer | null
     const state = lastState?.toString() as SeenJob['state'] | undefined
-    const { uniqueId, after } = planStep(name, timingOfRule(rule), record, nowMs, state)
+    const isLastRunning = isRunning({ topic: lastTopic, state }, topic)
+    const { uniqueId, after } = planStep(name, timingOfRule(rule), record, nowMs, isLastRunning)
     const words = [name, text, ...wordsOf({ ...record, ...after(undefined) })]
     if (uniqueId === undefined) {
       await this.#topics.run('stepSchedule', topic, words)

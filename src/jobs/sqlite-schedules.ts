@@ -88,7 +88,8 @@ export class SQLiteSchedules {
     const { name, rule } = row
     const before = { ...row, position: row }
     const { position, lastRun, droppedTicks } = step(name, timingOfRule(rule), before, this.#jobs.nowMs, {
-      stateOf: id => this.#nodes.node(id)?.state,
+      topic: row.topic,
+      find: id => this.#nodes.node(id),
       put: uniqueId => this.#put(row, uniqueId)
     })
     const sql = `

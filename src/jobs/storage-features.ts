@@ -171,7 +171,8 @@ export interface SeenSchedule {
  *   are one atomic change, so each tick runs once, however many processes sweep.
  * - The job of a tick has the `uniqueId` `NAME@TICK`. If that is taken, the tick only advances the schedule.
  *   The job is returned with `schedule`, unlike one that a program has put with such a `uniqueId`.
- * - With `overlap: 'skip'`, a tick is dropped while the last run is delayed, ready or reserved.
+ * - With `overlap: 'skip'`, a tick is dropped while the last run is delayed, ready or reserved. In a former topic of
+ *   the schedule, only a reserved run counts.
  * - While the storage is full, ticks wait, and count as missed once they are later than the window.
  */
 export interface ScheduleStorage {

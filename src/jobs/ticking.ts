@@ -13,9 +13,16 @@ export interface Progression {
   readonly droppedTicks: number
 }
 
-/** The jobs of a schedule's topic. */
+/** The job that a schedule has put last. */
+export interface LastRun {
+  readonly topic: string
+  readonly state: NodeState | undefined
+}
+
+/** The jobs of a schedule. */
 export interface Runs {
-  stateOf(id: number): NodeState | undefined
+  readonly topic: string
+  find(id: number): LastRun | undefined
   /** Puts the schedule's job. @returns its id, or undefined if the unique id is taken */
   put(uniqueId: string): number | undefined
 }
@@ -29,7 +36,7 @@ export const clockCheckMs = 60_000
 
 /** Takes one step of a schedule that is due. The caller stores the result atomically with the job. */
 export function step (name: string, timing: Timing, before: Progression, nowMs: number, runs: Runs): Progression {
-  const { uniqueId, after } = planStep(name, timing, before, nowMs, runs.stateOf(before.lastRun))
+  const { uniqueId, after } = planStep(name, timing, before, nowMs, isRunning(runs.find(before.lastRun), runs.topic))
   return after(uniqueId === undefined ? undefined : runs.put(uniqueId))
 }
 
@@ -46,7 +53,7 @@ export function planStep (
   timing: Timing,
   before: Progression,
   nowMs: number,
-  lastRunState: NodeState | undefined
+  isLastRunning: boolean
 ): StepPlan {
   const timetable = new Timetable(timing)
   if (timetable.lacksZone) {
@@ -56,7 +63,7 @@ export function planStep (
     warnOnce('the clock was set back by hours, so schedules restart from now and may repeat ticks', 'schedules ahead')
   }
   const { tickMs, droppedTicks, next } = timetable.step(before.position, nowMs)
-  const overlaps = timing.overlap === 'skip' && isRunning(lastRunState)
+  const overlaps = timing.overlap === 'skip' && isLastRunning
   return {
     uniqueId: tickMs === undefined || overlaps ? undefined : runKey(name, tickMs),
     after: run => ({
@@ -67,8 +74,9 @@ export function planStep (
   }
 }
 
-const isRunning = (state: NodeState | undefined): boolean =>
-  state === 'delayed' || state === 'ready' || state === 'reserved'
+/** A run that waits in a former topic of the schedule does not count, because that may have no workers any more. */
+export const isRunning = (run: LastRun | undefined, topic: string): boolean =>
+  run?.state === 'reserved' || (run?.topic === topic && (run.state === 'delayed' || run.state === 'ready'))
 
 export const tooManySchedules = (): RingMQError =>
   new RingMQError('QUEUE_FULL', `the storage has its limit of ${schedulesMax} schedules: delete some first`)

@@ -7,7 +7,7 @@ import type { Offset } from '../../base/domain/ids.ts'
 import { problemOfJobs } from '../../base/domain/job-options.ts'
 import { runKey } from '../../base/timing/timing.ts'
 import type { EntryWriter } from '../../pending/entries.ts'
-import { RowState } from '../../pending/rows.ts'
+import { type Rows, RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { RunTemplate, SetSchedule } from '../partition/messages.ts'
 import { type Rejection, type Run, type Runs, type StartedRun, writeBody } from '../pending/schedules/runs.ts'
@@ -53,10 +53,8 @@ export class JobRuns implements Runs {
     const { state, newJobs, bodies } = this.#options
     const rows = this.#options.rows()
     const { lastRun = 0, key, keepMs } = rows.optional.of(row)!
-    // A buried run does not count, or one failure would stop the schedule.
-    const lastState = rows.state(rows.find(lastRun))
-    if (timing.overlap === 'skip' && (lastState === RowState.job || lastState === RowState.reserved)) return undefined
     const job = { ...rows.jobs!.get(row), idempotencyKey: runKey(name, tickMs) }
+    if (timing.overlap === 'skip' && isRunning(rows, rows.find(lastRun), job.tube)) return undefined
     const applied = newJobs.admit(job.tube, job.idempotencyKey)
     if (applied === undefined) return undefined
     const id = ++state.highestJob
@@ -72,6 +70,13 @@ export class JobRuns implements Runs {
     return replica.append(entries.frame(0, frame, state.highestJob), out)
   }
 }
+
+/**
+ * A buried run does not count, or one failure would stop the schedule. Nor does one that waits in a former tube of the
+ * schedule, which may have no workers any more.
+ */
+const isRunning = (rows: Rows, run: number, tube: string): boolean =>
+  rows.state(run) === RowState.reserved || (rows.state(run) === RowState.job && rows.jobs!.tube(run) === tube)
 
 function problemOf ({ tube, priority, ttrMs, jobKey, keepMs, value, key, headers }: RunTemplate): string | undefined {
   if (tube === '' || Buffer.byteLength(tube) > tubeBytesMax) {

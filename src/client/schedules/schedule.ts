@@ -15,7 +15,7 @@ export interface Schedule {
   readonly partition: number
   /** The timing with all defaults filled in. `cron` is empty for an interval, and `everyMs` is 0 otherwise. */
   readonly timing: Timing
-  /** The next three ticks. The first one is in the past while the schedule waits for disk space. */
+  /** The next three ticks. The first one is in the past while the disk is full or the topic is compacted. */
   readonly nextRuns: readonly ScheduleTick[]
   /** The tick that ran last, with the offset of its message; null if none has run yet. */
   readonly lastRun: (ScheduleTick & { readonly offset: number }) | null

@@ -1,5 +1,6 @@
 /** Schedules in a partition with three replicas: changes of leader, wrong clocks, and files that must go. */
 import t from 'tap'
+import { spaceLimits } from '../../../src/actors/pending/disk-space.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { type JobScheduleTiming, timingOf } from '../../../src/client/schedule-timing.ts'
 import { batchHeaderBytes, isControl, recordCountOf } from '../../../src/record/record-batch.ts'
@@ -83,6 +84,36 @@ t.test('ticks wait while the queue is full, and then count as missed', async t =
   t.equal(lastRun, 2)
   t.ok(droppedTicks >= 2)
   await jobs.done()
+})
+
+t.test('a program can set its schedule again on a full disk, so that it starts and works off the jobs', async t => {
+  const jobs = await setUpJobs()
+  const { disk } = jobs.leader
+  const outcomeOf = async (name: string): Promise<number> =>
+    (await jobs.call(set(name, { every: '1h' }, 'cleanup'))).errorCode
+  t.equal(await outcomeOf('sweep'), ErrorCode.NONE)
+  disk.capacity = disk.usedBytes + spaceLimits.floorBytesMin / 2
+  await jobs.cluster.run(3000)
+  t.same([await outcomeOf('new'), await outcomeOf('sweep')], [ErrorCode.KAFKA_STORAGE_ERROR, ErrorCode.NONE])
+  disk.capacity = disk.usedBytes + spaceLimits.floorBytesMin / 16
+  await jobs.cluster.run(3000)
+  t.equal(await outcomeOf('sweep'), ErrorCode.KAFKA_STORAGE_ERROR, 'no job can be reserved either')
+  await jobs.done()
+})
+
+t.test('ticks wait while the topic is compacted, and then count as missed', async t => {
+  const { cluster, leader } = await setUp({ delays: false })
+  const runUnder = async (policy: string): Promise<number[]> => {
+    for (const node of cluster.live) node.tell({ kind: 'partition-configured', config: { 'cleanup.policy': policy } })
+    await cluster.run(5000)
+    return ticksAt(leader)
+  }
+  await cluster.call(leader, set('beat', { every: '1s', window: '1s' }))
+  t.same(await runUnder('compact'), [])
+  t.match(cluster.scheduleWarnings, { length: 1, 0: /cleanup.policy=compact/ })
+  t.not((await runUnder('delete')).length, 0)
+  t.ok((await cluster.call(leader, list)).schedules[0].droppedTicks > 0)
+  await done(cluster)
 })
 
 t.test('a short jump of the clock runs nothing, and a long one silences nothing', async t => {

@@ -104,6 +104,17 @@ export function schedules (check: Check): void {
     t.equal((await take(storage, 'a', 9)).length, 1)
   })
 
+  check('a run that waits in the former topic of a schedule drops no tick', async (t, storage, subject) => {
+    const timing = await hourly(subject)
+    const passIn = async (topic: string): Promise<number> => {
+      await storage.setSchedule(scheduleOf('report', timing, { topic }))
+      return (await passHours(storage, subject, 1))[0]!.droppedTicks
+    }
+    t.strictSame([await passIn('a'), await passIn('b')], [0, 0])
+    t.equal((await take(storage, 'b', 9)).length, 1)
+    t.equal(await passIn('c'), 1, 'one that is reserved there does')
+  })
+
   check(
     'after an outage, ticks in the window run, and older ones merge or are dropped',
     async (t, storage, subject) => {

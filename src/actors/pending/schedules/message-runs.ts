@@ -37,6 +37,16 @@ export class MessageRuns implements Runs {
     this.#options = options
   }
 
+  /**
+   * The controller does not know a topic's schedules, so it cannot refuse the change of policy. Compaction would keep
+   * the entries of all ticks for ever.
+   */
+  get pauseReason (): string | undefined {
+    return this.#options.limits().compaction?.isEnabled === true
+      ? 'no schedule runs while its topic has cleanup.policy=compact: delete the schedules, or change the policy back'
+      : undefined
+  }
+
   check ({ name, timing, template }: SetSchedule): Rejection | undefined {
     const { batchBytesMax = Infinity, compaction } = this.#options.limits()
     const { tube, priority, ttrMs, jobKey, keepMs, headers } = template

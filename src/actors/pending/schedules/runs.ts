@@ -37,6 +37,8 @@ export interface Runs {
   readonly access?: ScheduleAccess
   /** Whether the limits allow one more run. */
   readonly hasRoom: boolean
+  /** Why ticks must wait until an operator has changed a setting. */
+  readonly pauseReason?: string | undefined
   /** Returns why this kind of schedule cannot have the request's template or policies, or undefined if it can. */
   check(request: SetSchedule): Rejection | undefined
   /** Returns the bytes that the schedule stores for its runs. They are not borrowed. */

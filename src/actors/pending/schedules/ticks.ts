@@ -21,7 +21,7 @@ import { positionOf, type Schedule, type ScheduleTable } from './schedule-table.
 
 /** The retry interval while too many written bytes are not durable yet. */
 const windowMs = 5
-/** The retry interval while the disk or the queue is full, and after a body could not be read. */
+/** The retry interval while the disk or the queue is full or ticks are paused, and after a body could not be read. */
 const retryMs = 1000
 
 interface Picked {
@@ -47,6 +47,7 @@ export class Ticks {
   readonly #table: ScheduleTable
   readonly #window: WriteWindow
   #reading: Round | undefined
+  #isPaused = false
 
   constructor (parts: ScheduleParts, table: ScheduleTable) {
     this.#parts = parts
@@ -62,7 +63,7 @@ export class Ticks {
     while (this.#reading === undefined) {
       const waitMs = (this.#table.first?.rank ?? Infinity) - dateMs
       if (waitMs > 0) return waitMs
-      if (!replica.canAppend || space.isShort || !runs.hasRoom) return retryMs
+      if (!replica.canAppend || space.isShort || !runs.hasRoom || this.#checkPaused()) return retryMs
       this.isBehind = share.isSpent || !this.#window.isOpen
       if (this.isBehind) return share.isSpent ? 0 : windowMs
       this.#read(this.#pick(dateMs), out)
@@ -97,6 +98,14 @@ export class Ticks {
 
   stop (): void {
     this.#window.clear()
+  }
+
+  /** Returns whether the due ticks are paused, and warns when that begins. */
+  #checkPaused (): boolean {
+    const { runs: { pauseReason }, events } = this.#parts
+    if (pauseReason !== undefined && !this.#isPaused) events.warn(this.#table.first!.name, pauseReason)
+    this.#isPaused = pauseReason !== undefined
+    return this.#isPaused
   }
 
   #pick (dateMs: number): Picked[] {
