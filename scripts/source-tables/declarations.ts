@@ -1,4 +1,4 @@
-/** Tables of the interfaces that have a `kind`: the messages between actors, and the records of the metadata log. */
+/** Tables of declarations with their comments: actor messages, metadata records and exit codes. */
 import { globSync, readFileSync } from 'node:fs'
 import { markdownTable } from '../marked-tables.ts'
 
@@ -38,7 +38,7 @@ const declaredIn = (path: string): Declared[] =>
 
 /** Returns a comment as one line. Its tables and diagrams do not fit into a cell. */
 const proseOf = (comment: string): string =>
-  comment.replace(/```[^]*?```/g, '').split('\n').map(line => line.replace(/^ \*/, '').trim())
+  comment.replace(/```[^]*?```/g, '').split('\n').map(line => line.replace(/^ +\*/, '').trim())
     .filter(line => line !== '' && !line.startsWith('|')).join(' ').replace(/\{@link ([^}]+)\}/g, '`$1`')
 
 export function actorMessageTables (): string {
@@ -54,3 +54,9 @@ export const metadataRecordTable = (): string =>
     ['record', 'fields', 'meaning'],
     recordSources.flatMap(declaredIn).map(({ kind, fields, meaning }) => [`\`${kind}\``, fields.join(', '), meaning])
   )
+
+export function exitCodeTable (): string {
+  const [codes] = /^export const exitCode = [^]*?^\}/m.exec(readFileSync('src/cli/failure.ts', 'utf8'))!
+  const commented = codes.matchAll(/\/\*\*([^]*?)\*\/\n {2}\w+: (\d+)/g)
+  return markdownTable(['code', 'cause'], Array.from(commented, ([, comment, code]) => [code!, proseOf(comment!)]))
+}

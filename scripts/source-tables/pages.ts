@@ -12,7 +12,7 @@ import { cases } from '../../test/cluster/cases.ts'
 import { compactionCases } from '../../test/cluster/compaction/cases.ts'
 import { delayedCases } from '../../test/cluster/delayed/cases.ts'
 import { markdownTable, type Tables, withTables } from '../marked-tables.ts'
-import { actorMessageTables, metadataRecordTable } from './declarations.ts'
+import { actorMessageTables, exitCodeTable, metadataRecordTable } from './declarations.ts'
 import { figuresOf } from './header-comments.ts'
 
 export const command = 'npm run docs:tables'
@@ -50,7 +50,7 @@ const decisionList = (): string =>
 export const tablesByPage: Readonly<Record<string, Tables>> = {
   'docs/guides/security.md': { roles: roleTable },
   'docs/operations/upgrade.md': { levels: () => markdownTable(['level', 'adds'], Object.entries(featureLevels)) },
-  'docs/reference/commands.md': { commands: commandTable },
+  'docs/reference/commands.md': { commands: commandTable, 'exit codes': exitCodeTable },
   'docs/reference/metrics.md': { metrics: metricTable },
   'docs/reference/protocol.md': figuresOf('src/protocol/frame.ts', 'src/net/peers/frames.ts', 'src/raft/wire.ts'),
   'docs/internals/actors.md': { messages: actorMessageTables },
@@ -59,6 +59,7 @@ export const tablesByPage: Readonly<Record<string, Tables>> = {
   'docs/internals/decisions/README.md': { decisions: decisionList },
   'docs/internals/raft.md': figuresOf('src/raft/follower.ts', 'src/raft/progress.ts', 'src/raft/membership.ts'),
   'docs/internals/storage.md': figuresOf(
+    'src/disk/data-directory.ts',
     'src/record/record-batch.ts',
     'src/log/checkpoint.ts',
     'src/disk/checked-file.ts',
