@@ -73,6 +73,32 @@ t.test('the few that are left of a pack are relocated, and delivered by another 
   await done(cluster)
 })
 
+t.test('a packed chain keeps its conditions through relocation, renumbering and a restart', async t => {
+  const { cluster, leader } = await setUp({ initial: [1], config: { segmentBytesMax: 10_000, retentionBytes: 20_000 } })
+  const link = (number: number, headers: Record<string, string>): RecordInput => ({
+    value: order(number),
+    headers: Object.entries(headers).map(([name, value]) => ({ key: `ringmq-delay-${name}`, value }))
+  })
+  // The burst gives the links high row numbers, and leaves a table that is nearly empty.
+  await put(cluster, leader, ...range(4100).map(() => later('', 1000)))
+  const chain = [
+    link(2, { replace: 'b', 'hold-ms': '500000', ms: '1000', cancel: 'c' }),
+    link(3, { id: 'c', ms: '205000' }),
+    link(1, { ms: '200000', release: 'b' })
+  ]
+  t.equal((await cluster.call(leader, compressed(Codec.lz4, chain))).errorCode, 0)
+  const written = leader.log.logEndOffset
+  for (let i = 0; i < 40; i++) await put(cluster, leader, { value: 'x'.repeat(4000) })
+  await cluster.run(130_000)
+  t.ok(leader.log.firstOffset >= written, 'the file with the pack is gone')
+  leader.crash(false)
+  leader.start()
+  await cluster.elected()
+  await cluster.run(80_000)
+  t.same(values(leader).slice(-2), [order(1), order(2)])
+  await done(cluster)
+})
+
 t.test('a damaged pack yields no body', async t => {
   for (const pack of [[], [0, 0], [0, 0, 0, 3, 1, 2, 3], [255, 255, 255, 255, 1]]) {
     t.same(unpack(Uint8Array.from(pack), Codec.gzip, 100), [])

@@ -46,6 +46,21 @@ t.test('a tick runs once, whether its write reached the next leader fully, in pa
   }
 })
 
+t.test('ticks go on after a transfer of leadership that fails', async t => {
+  const { cluster, leader } = await setUp()
+  await cluster.call(leader, set('beat', { every: '1s' }))
+  const [target] = cluster.followers
+  cluster.links.apart.add(target!.member)
+  for (let count = 1; count <= 4; count++) {
+    await cluster.until(() => ticksAt(leader).length >= count, 'a tick')
+    await cluster.run(990)
+    leader.tell({ kind: 'transfer-leader', to: target!.member })
+  }
+  await cluster.until(() => ticksAt(leader).length >= 6, 'more ticks')
+  t.same([cluster.leader === leader, gapsOf(ticksAt(leader))], [true, new Set([1000])])
+  await done(cluster)
+})
+
 t.test('a deployment waits for the tick in flight, and a deposed leader rejects it', async t => {
   const jobs = await setUpJobs()
   const { cluster, leader } = jobs
