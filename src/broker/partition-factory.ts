@@ -54,7 +54,7 @@ const pendingBytesMax = 64 * 1024 * 1024
 const joinBytesMax = 4 * 1024 * 1024
 /** No partition moves to a thread that is busier than this, even if the partition's clients are on that thread. */
 const utilizationMax = 0.8
-const jobLimits = jobLimitsOf(heapBytesMax())
+export const jobLimits = jobLimitsOf(heapBytesMax()) // lower in simulations
 
 export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly context: ThreadContext<ReactorInit>

@@ -54,6 +54,8 @@ export interface Promises {
   isBelowFloor(broker: number): boolean
   /** The timeout that transactional producers ask for. */
   readonly transactionTimeoutMs: number
+  /** The number of results beyond which the leader may evict some. */
+  readonly resultsMax: number
   /** The metadata changes between two snapshots. */
   readonly metadataChangesMax: number
   /** The least growth of a coordinator's log between two snapshots. */

@@ -3,6 +3,7 @@ import { replayLimits } from '../../src/actors/pending/log-replay.ts'
 import { spaceLimits } from '../../src/actors/pending/disk-space.ts'
 import { slackLimits } from '../../src/actors/pending/relocation-plan.ts'
 import { windowLimits } from '../../src/actors/pending/write-window.ts'
+import { jobLimits } from '../../src/broker/partition-factory.ts'
 import { Log } from '../../src/log/log.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
 import { shrinkLimits } from '../../src/pending/rows.ts'
@@ -28,6 +29,7 @@ export function pacePending (world: World, { delays, jobs, workflows, ages, isBr
     adjust(spaceLimits, { floorBytesMin: delays?.floorBytes ?? floorBytesDefault }),
     adjust(shrinkLimits, { keptSizeMax: 64, stepMoves: 2 }),
     adjust(slackLimits, isBrief ? { segmentsMax: 0.25 } : {}),
+    adjust(jobLimits, { resultsMax: workflows?.resultsMax ?? jobLimits.resultsMax }),
     slowBodies(world, shape.bodiesMs),
     slowRows(world, shape.bodiesMs),
     ...delays?.wheelRepeats === true ? [repeatRows(world)] : [],

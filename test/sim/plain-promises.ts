@@ -15,6 +15,7 @@ export const plainPromises: Promises = {
   hasClockStepped: () => false,
   isBelowFloor: () => false,
   transactionTimeoutMs: Infinity,
+  resultsMax: Infinity,
   metadataChangesMax: Infinity,
   snapshotBytesMin: Infinity
 }

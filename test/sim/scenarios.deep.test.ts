@@ -14,3 +14,11 @@ for (const [name, scenario] of Object.entries(scenarios)) {
     t.same(error === undefined ? [] : failureLines(firstSeed, error, ` --scenario ${name}`), [])
   })
 }
+
+t.test('a seed with workflows violates nothing, and gives the same run each time', async t => {
+  const run = async () => await runSeed(firstSeed, { workflows: true })
+  const { outcome, error } = await run()
+  t.same(error === undefined ? [] : failureLines(firstSeed, error, ' --workflows'), [])
+  t.ok(outcome?.workflows.get('signals'))
+  t.equal((await run()).outcome?.digest, outcome?.digest)
+})

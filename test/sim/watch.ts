@@ -79,6 +79,7 @@ export class Watch {
       hasClockStepped: () => ['clock-jump', 'clock-step', 'wrong-date'].some(hasNoted),
       isBelowFloor: broker => brokers[broker - 1]!.freeBytes < (shape.delays?.floorBytes ?? 0) / 4,
       transactionTimeoutMs: transactionTimeoutMsOf(shape),
+      resultsMax: shape.workflows?.resultsMax ?? Infinity,
       metadataChangesMax: shape.config.raftControllerSnapshotFreq ?? Infinity,
       snapshotBytesMin: shape.snapshotBytesMin
     })

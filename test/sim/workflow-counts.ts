@@ -6,7 +6,7 @@ import type { TimedStep } from './committed-steps.ts'
 import { outcomeOf } from './flow-view.ts'
 import type { GroupView } from './group-view.ts'
 import type { Invariant } from './invariant.ts'
-import type { Counted, PlainRow } from './pending-view.ts'
+import { type Counted, dateOf, type PlainRow } from './pending-view.ts'
 
 const isPut = ({ type, row }: Counted): boolean => type === ControlType.put && row === undefined
 const enters = ({ row, after }: Counted, state: number): boolean => row?.state !== state && after?.state === state
@@ -36,6 +36,8 @@ const kinds: Readonly<Record<string, (one: Counted, step: TimedStep) => boolean>
   'priority-deliveries': ({ type, row }) => type === ControlType.deliver && row?.priority !== 0,
   'compressed-deliveries': ({ type, row }) => type === ControlType.deliver && row?.optional.pack !== undefined,
   'results': one => enters(one, RowState.done) && outcomeOf(one.after) === 'completed',
+  'evicted-results': ({ row, after, entry }) =>
+    row?.state === RowState.done && after === undefined && row.due > dateOf(entry),
   'last-errors': ({ row, after }) => after?.optional.lastError !== undefined && row?.optional.lastError === undefined,
   'parents-reserved': (one, { rows }) =>
     enters(one, RowState.reserved) && rows.values().some(({ optional }) => optional.parent === one.id),

@@ -18,6 +18,8 @@ export interface WorkflowsShape {
   readonly rate: number
   readonly burst: number
   readonly attemptsMax: number
+  /** The number of results beyond which the leader evicts some. */
+  readonly resultsMax: number
   /** The settings of the topic with the conditional messages. */
   readonly compression: string
   readonly retentionBytes: number
@@ -38,7 +40,8 @@ export function drawWorkflows (random: RandomSource, pauseMs: number): Workflows
     attemptsMax: pick(1, 1, 2),
     compression: pick('producer', 'producer', 'lz4', 'zstd'),
     retentionBytes: pick(1024, 1024, 1024, -1),
-    zoneHours: Array.from({ length: 5 }, () => pick(-7, -7, -8, -8, undefined))
+    zoneHours: Array.from({ length: 5 }, () => pick(-7, -7, -8, -8, undefined)),
+    resultsMax: pick(3, 1000, 1000)
   }
 }
 

@@ -1,6 +1,8 @@
 /**
- * A job that is done stays as it has ended until it expires, and each waiter is told just that: its outcome, and the
- * result of the worker that ended it. Relocation changes no column of any row.
+ * A job that is done stays as it has ended until it expires or results exceed their budget, and each waiter is told
+ * just that: its outcome, and the result of the worker that ended it.
+ *
+ * Relocation changes no column of any row.
  */
 import { RowState } from '../../../src/pending/rows.ts'
 import { ControlType } from '../../../src/record/control-types.ts'
@@ -50,7 +52,9 @@ export class ResultStands implements Invariant {
     const atMs = this.#promises.nowMs()
     if (state === RowState.done) {
       if (after !== undefined) return difference(id, { ...after, due }, row)
-      return due > dateMs() ? `removes the result of job ${id} ${due - dateMs()} ms early` : undefined
+      const others = [...rows.values()].filter(other => other.state === RowState.done).length
+      const isEarly = due > dateMs() && others < this.#promises.resultsMax
+      return isEarly ? `removes the result of job ${id} ${due - dateMs()} ms early` : undefined
     }
     if (tube === '' || (after !== undefined && after.state !== RowState.done)) return undefined
     const isReserved = state === RowState.reserved

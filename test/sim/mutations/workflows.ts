@@ -129,7 +129,7 @@ export const workflows: readonly Mutation[] = [
     name: 'recompute-due',
     bug: 'setting an unchanged schedule computes its next tick anew',
     scenario: 'disputed-zone',
-    seed: 1,
+    seed: 3,
     inject: () => override(Timetable.prototype, 'start', truth =>
       function (this: Timetable, nowMs) {
         return truth.call(this, nowMs)
@@ -139,7 +139,7 @@ export const workflows: readonly Mutation[] = [
     name: 'ignore-stored-offset',
     bug: 'a leader with another zone table repeats the local times that have run',
     scenario: 'disputed-zone',
-    seed: 1,
+    seed: 3,
     inject: () => override(Timetable.prototype, 'zoneLagMs', () => () => 0)
   },
   {
@@ -190,7 +190,7 @@ export const workflows: readonly Mutation[] = [
     name: 'refill-after-failover',
     bug: 'a new leader begins with a full token bucket',
     scenario: 'flow-failovers',
-    seed: 1,
+    seed: 2,
     inject: () => override(Limiter.prototype, 'drain', () => nothing)
   },
   {
@@ -211,7 +211,7 @@ export const workflows: readonly Mutation[] = [
     name: 'free-slots-silently',
     bug: 'the end of a reservation does not wake the claims that wait for its slot',
     scenario: 'full-tubes',
-    seed: 1,
+    seed: 3,
     inject: () => override(Claims.prototype, 'slotFreed', () => nothing)
   },
   {

@@ -13,6 +13,7 @@ const clients: WorkflowsShape = {
   rate: 4,
   burst: 5,
   attemptsMax: 1,
+  resultsMax: 1000,
   compression: 'producer',
   retentionBytes: 1024,
   zoneHours: [-7, -8, -9]
