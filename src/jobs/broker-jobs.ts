@@ -4,7 +4,7 @@ import { invalidArgument } from '../client/errors/error.ts'
 import type { ClaimedJob, SeenJob as JobSeen, TubeCounts, TubeLimits } from '../client/jobs/job-client.ts'
 import type { JobStatus } from '../client/jobs/job-status.ts'
 import type { StoredChild, StoredLimits, StoredStatus } from './storage-features.ts'
-import type { JobCounts, SeenJob, StoredJob } from './storage.ts'
+import { type JobCounts, type SeenJob, seenState, type StoredJob } from './storage.ts'
 
 const topicBytesMax = 200
 
@@ -34,7 +34,7 @@ export function seen (job: JobSeen): SeenJob[] {
   if (state === 'done') return []
   return [{
     ...stored(job),
-    state: state === 'failed' ? 'blocked' : state,
+    ...seenState(state === 'failed' ? 'blocked' : state),
     remainingMs,
     ...lastError !== '' && { lastError },
     ...parent !== 0 && { parent }

@@ -97,7 +97,9 @@ export function storedLimits (limits: Limits): StoredLimits {
   requireObject('limits', limits, "{ keyConcurrency: 2, rate: 100, per: '1s' }, or {} for none")
   checkOptions(limits, [...limitNames, 'per'])
   const given = limitNames.filter(name => limits[name] !== undefined)
-  const counts = Object.fromEntries(given.map(name => [name, checkedCount(name, limits[name], jobBounds.limitMax)]))
+  const counts = Object.fromEntries(
+    given.map(name => [name, checkedCount(name, limits[name], jobBounds[name === 'attemptsMax' ? name : 'limitMax'])])
+  )
   const { rate, per, burst = rate } = limits
   if (rate === undefined) {
     if (per !== undefined || burst !== undefined) throw rejection('per and burst need a rate')

@@ -157,6 +157,10 @@ export function childrenOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Nod
 export interface ResultBudget {
   /** The limit of the whole storage. Results get a quarter of it, so that they never keep new jobs out. */
   readonly bytesMax: number
+  /**
+   * A pinned job counts only with the bytes of its result, because dropping that would not free its row. Otherwise a
+   * backlog of parents would cost all later jobs their results, however small.
+   */
   totals(): { readonly count: number, readonly bytes: number }
   /** Removes the unpinned job that expires first. @returns false if there is none */
   evict(): boolean
@@ -180,7 +184,7 @@ export function admitResult (budget: ResultBudget, outcome: Outcome): { result: 
   return { result, isDropped: isResultDropped }
 }
 
-/** The bytes that a finished job counts in the budget besides its result. */
+/** The bytes that an unpinned job counts in the budget besides its result. */
 export const finishedJobBytes = 500
 
 /**

@@ -55,6 +55,12 @@ export class HeldJobs {
     return [...this.#holds.values()]
   }
 
+  /** Returns the topics of the reservations that have not expired. */
+  topics (): string[] {
+    const now = systemClock.monotonicMs()
+    return [...new Set(this.all().filter(({ deadlineMs }) => deadlineMs > now).map(({ job }) => job.topic))]
+  }
+
   drop (job: Job): void {
     if (this.of(job) !== undefined) this.#holds.delete(job.id)
     if (this.isIdle) this.#wake()

@@ -38,6 +38,7 @@ import type { JobCounts, JobState, JobStorage, NewJob, Outcome, SeenJob } from '
 import { StorageCalls } from './storage-calls.ts'
 import type { SeenSchedule } from './storage-features.ts'
 import { checkSupport, withFeature } from './support.ts'
+import { BusySweeps } from './sweeps.ts'
 import { WaitingWorkers } from './waiting-workers.ts'
 
 /** Options of `new JobQueue()`. */
@@ -103,7 +104,6 @@ const batchJobsMax = 10_000
 const reservedAtOnceMax = 1000
 const defaultStopMs = 10_000
 const states: readonly JobState[] = ['delayed', 'ready', 'reserved', 'buried']
-const deletable = [...states, 'blocked'] as const
 const deleted: Outcome = { to: 'deleted' }
 const noJobs: JobCounts = { delayed: 0, ready: 0, reserved: 0, buried: 0 }
 /** Queues cannot share a storage: stopping one queue would close the connection or file for the others. */
@@ -145,7 +145,12 @@ export class JobQueue {
     if (typeof this.#storage.claim !== 'function') {
       throw invalidArgument('storage', options.storage, 'a storage, such as new SQLiteStorage({ path })')
     }
-    this.#workers = new WaitingWorkers(this.#storage, job => this.#held.hold(job), job => this.#releaseJob(job))
+    const sweeps = new BusySweeps(this.#storage, this.#held, this.#lifecycle.draining)
+    const hold = (job: Job): void => {
+      this.#held.hold(job)
+      sweeps.start()
+    }
+    this.#workers = new WaitingWorkers(this.#storage, hold, job => this.#releaseJob(job))
     this.#waiters = new StatusWaiters(this.#storage)
     accesses.set(this, {
       held: this.#held,
@@ -239,8 +244,8 @@ export class JobQueue {
 
   /**
    * Puts a tree of jobs atomically. Each job runs after its children have finished, and can read their results with
-   * {@link children}. If the root's `uniqueId` is taken, nothing is put. Deleting one of the jobs by its id cancels the
-   * flow.
+   * {@link children}. If the root's `uniqueId` is taken, nothing is put. Deleting an unreserved job by its id cancels
+   * the flow.
    *
    * @returns the id of the root
    * @throws RingMQError  NOT_SUPPORTED
@@ -282,7 +287,8 @@ export class JobQueue {
   }
 
   /**
-   * Deletes a reserved job. Given an id, it deletes a job that this queue holds or that is not reserved.
+   * Deletes a reserved job. Given an id, it deletes a job that this queue holds or that is not reserved. In a flow,
+   * the former completes the job, and the latter cancels it.
    *
    * @throws RingMQError  NOT_RESERVED if the TTR has expired, so that another worker may have the job; NOT_FOUND
    */
@@ -290,7 +296,7 @@ export class JobQueue {
     if (typeof job !== 'number') return await this.#finish(job, deleted)
     const held = this.#held.byId(job)?.job
     await this.#call(async () => {
-      if (held === undefined || !await this.#store(held, deleted)) await this.#moveWaiting(job, deletable, deleted)
+      if (held === undefined || !await this.#store(held, deleted)) await this.#moveWaiting(job, states, deleted)
     })
   }
 
@@ -443,7 +449,7 @@ export class JobQueue {
    * Waits until a job is no longer `pending` or the timeout expires, and returns its {@link status}. Put the job with
    * `keep`, or it ends as `unknown`. The wait outlasts outages of the storage.
    *
-   * @throws RingMQError  NOT_SUPPORTED; CLOSED if the queue stops first
+   * @throws RingMQError  NOT_SUPPORTED; CLOSED if the queue stops first; UNAVAILABLE if the timeout ends in an outage
    *
    * @example const { state, result } = await queue.waitFor(id, { timeout: '30s' })
    */
@@ -485,8 +491,8 @@ export class JobQueue {
 
   /**
    * Creates or replaces a schedule, which puts the job once at each tick. Every process may call it at its start: an
-   * unchanged timing keeps its next tick. Brokers tick by themselves, and other storages while a worker waits for jobs
-   * of the topic.
+   * unchanged timing keeps its next tick. Brokers tick by themselves, and other storages while a worker waits for a job
+   * of the topic or holds one.
    *
    * @throws RingMQError  NOT_SUPPORTED
    *
@@ -556,7 +562,7 @@ export class JobQueue {
     this.#tryFinish(job, outcome).catch(() => this.#held.drop(job))
   }
 
-  async #moveWaiting (id: number, from: ReadonlyArray<SeenJob['state']>, outcome: Outcome): Promise<void> {
+  async #moveWaiting (id: number, from: readonly JobState[], outcome: Outcome): Promise<void> {
     const job = await this.#find(id)
     if (job?.state === 'reserved') {
       throw new RingMQError(
@@ -564,12 +570,14 @@ export class JobQueue {
         `job ${id} is reserved: only its worker can finish it, with the job that reserve returned instead of the id`
       )
     }
-    const isDone = job !== undefined && from.includes(job.state) &&
-      await this.#storage.finish(job, undefined, outcome)
+    if (job?.isBlocked === true && outcome.to !== 'deleted') {
+      throw new RingMQError('NOT_FOUND', `job ${id} waits for its children: kick those that are buried`)
+    }
+    const isDone = job !== undefined && from.includes(job.state) && await this.#storage.finish(job, undefined, outcome)
     if (!isDone) {
       throw new RingMQError(
         'NOT_FOUND',
-        `no job with the id ${id} is ${from.filter(state => state !== 'reserved' && state !== 'blocked').join(' or ')}`
+        `no job with the id ${id} is ${from.filter(state => state !== 'reserved').join(' or ')}`
       )
     }
     this.#workers.wake()

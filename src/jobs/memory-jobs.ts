@@ -150,7 +150,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     if (--topic.rowCount === 0) this.topics.delete(topic.name)
     if (row.extras?.isExpiring !== true) return
     this.#expiring.remove(row)
-    this.#countFinished(row, -1)
+    this.#countFinished(-1, -row.body.length)
   }
 
   /** @returns whether more results have expired than one call removes */
@@ -175,8 +175,11 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     return row.extras?.children ?? []
   }
 
-  content ({ row: { state, body, extras = noExtras } }: MemoryNode): Partial<StoredStatus> {
-    if (!isFinished(state)) return extras.progress === undefined ? {} : { progress: Buffer.from(extras.progress) }
+  content ({ row: { state, rank, body, extras = noExtras } }: MemoryNode): Partial<StoredStatus> {
+    if (!isFinished(state)) {
+      const { progress } = extras
+      return progress === undefined || rank <= this.#clock.monotonicMs() ? {} : { progress: Buffer.from(progress) }
+    }
     return extras.isResultDropped ? { isResultDropped: true } : body.length === 0 ? {} : { result: Buffer.from(body) }
   }
 
@@ -194,14 +197,16 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     this.#bytes += result.length - row.body.length
     row.body = Buffer.from(result)
     row.extras!.isResultDropped = isDropped
-    this.#countFinished(row, 1)
+    this.#countFinished(0, result.length)
     row.topic.remove(row)
     this.#enter(row, ending, keepMs)
   }
 
   unpin ({ row }: MemoryNode): void {
-    if (!row.extras!.isExpiring) this.#expiring.add(row)
+    if (row.extras!.isExpiring) return
     row.extras!.isExpiring = true
+    this.#expiring.add(row)
+    this.#countFinished(1, 0)
   }
 
   unblock ({ row }: MemoryNode): void {
@@ -230,9 +235,9 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     return row.extras?.isExpiring === true && row.rank <= this.#clock.monotonicMs()
   }
 
-  #countFinished (row: Row, change: 1 | -1): void {
-    this.#finished.count += change
-    this.#finished.bytes += change * (finishedJobBytes + row.body.length)
+  #countFinished (jobs: number, resultBytes: number): void {
+    this.#finished.count += jobs
+    this.#finished.bytes += jobs * finishedJobBytes + resultBytes
   }
 
   #extrasOf (row: Row): Extras {

@@ -29,6 +29,7 @@ import {
   type NewJob,
   type Outcome,
   type SeenJob,
+  seenState,
   type StoredJob,
   sweepJobsMax
 } from './storage.ts'
@@ -263,12 +264,12 @@ export class MemoryStorage implements JobStorage {
     return row.token === token && (token === undefined || row.rank > this.#clock.monotonicMs())
   }
 
-  #seen (row: Row, state: SeenJob['state']): SeenJob {
+  #seen (row: Row, state: JobState | 'blocked'): SeenJob {
     const isTimed = state === 'delayed' || state === 'reserved'
     const { lastError = '', parent = 0 } = row.extras ?? {}
     return {
       ...stored(row),
-      state,
+      ...seenState(state),
       remainingMs: isTimed ? Math.max(0, row.rank - this.#clock.monotonicMs()) : 0,
       ...lastError !== '' && { lastError },
       ...parent !== 0 && { parent }

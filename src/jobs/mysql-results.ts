@@ -1,6 +1,7 @@
 /**
  * Stores the finished jobs of MySQL in a table of their own, within the budget. Sweeps remove expired results, and so
- * does each new result, so that they stay bounded while no worker runs.
+ * does each new result, so that they stay bounded while no worker runs. A result that its flow still needs counts only
+ * with its bytes, because dropping it would not free its row.
  *
  * The totals are spread over several rows, or all completions would wait for each other's commit. Completions that run
  * at once do not see each other, so each may exceed the budget by its own result.
@@ -53,7 +54,7 @@ export class MySQLResults {
       SELECT SUM(results) AS results, SUM(bytes) AS bytes, ${this.nextExpiry} < ${now} - ${sweepLagMs} AS is_unswept
       FROM ${totals}`)
     const excess = {
-      results: Number(row!['results']) + ids.length - resultsMax,
+      results: Number(row!['results']) + (released ?? ids).length - resultsMax,
       bytes: Number(row!['bytes']) + (ending.result?.length ?? 0) - resultsBytesMax
     }
     const freed = exceeds(excess, nothing) || Number(row!['is_unswept']) === 1
@@ -63,7 +64,7 @@ export class MySQLResults {
     const result = hasResult && !exceeds(excess, freed) ? ending.result : null
     const isDropped = ending.isResultDropped === true || (hasResult && result === null)
     const error = ending.error === undefined ? null : Buffer.from(ending.error)
-    const { affectedRows } = await session.run(
+    let { affectedRows: expiring } = await session.run(
       `
       INSERT INTO ${results}
         (id, topic, unique_id, outcome, result, is_dropped, last_error, bytes, kept_until_ms, expires_ms)
@@ -75,12 +76,8 @@ export class MySQLResults {
       [result, Number(isDropped), error, result?.length ?? 0, ids]
     )
     await session.run(`DELETE ${jobs} FROM ${jobs} FORCE INDEX (PRIMARY) WHERE id IN (?)`, [ids])
-    if (released !== undefined && released.length > 0) {
-      await session.run(`UPDATE ${results} FORCE INDEX (PRIMARY) SET expires_ms = kept_until_ms WHERE id IN (?)`, [
-        released
-      ])
-    }
-    const added = { results: affectedRows - freed.results, bytes: (result?.length ?? 0) - freed.bytes }
+    if (released !== undefined) expiring = await this.#release(session, released)
+    const added = { results: expiring - freed.results, bytes: (result?.length ?? 0) - freed.bytes }
     await this.#count(session, ids[0]! % totalsSlots, added)
   }
 
@@ -90,6 +87,14 @@ export class MySQLResults {
       const freed = await this.#remove(session, nothing, [sweepJobsMax])
       if (freed.results > 0) await this.#count(session, 0, { results: -freed.results, bytes: -freed.bytes })
     })
+  }
+
+  /** Lets the results of a flow expire. @returns how many had been needed until now */
+  async #release (session: Session, ids: readonly number[]): Promise<number> {
+    if (ids.length === 0) return 0
+    const sql = `UPDATE ${this.#tables.results} FORCE INDEX (PRIMARY) SET expires_ms = kept_until_ms
+      WHERE id IN (?) AND expires_ms IS NULL`
+    return (await session.run(sql, [ids])).affectedRows
   }
 
   /** Removes the results that have expired, and those that expire next until `excess` is freed. */

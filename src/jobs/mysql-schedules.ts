@@ -10,7 +10,7 @@ import type { MySQLDatabase } from './mysql-database.ts'
 import { bodyPartBytesMax, checkBodies, type MySQLPuts } from './mysql-puts.ts'
 import { type MySQLTables, now } from './mysql-tables.ts'
 import type { NewSchedule, SeenSchedule } from './storage-features.ts'
-import type { SeenJob } from './storage.ts'
+import type { JobState } from './storage.ts'
 import { fullRetryMs, isRunning, planStep, type Progression, sweepStepsMax, tooManySchedules } from './ticking.ts'
 
 const progressionColumns = 'due_ms, utc_offset_ms, since_ms, last_run, dropped_ticks'
@@ -122,7 +122,7 @@ export class MySQLSchedules {
     const { jobs, schedules } = this.#tables
     const [name, topic, before] = [row['name'] as Buffer, String(row['topic']), progressionOf(row)]
     const [last] = await session.rows(`SELECT topic, state FROM ${jobs} WHERE id = ?`, [before.lastRun])
-    const runs = isRunning(last && { topic: String(last['topic']), state: last['state'] as SeenJob['state'] }, topic)
+    const runs = isRunning(last && { topic: String(last['topic']), state: last['state'] as JobState }, topic)
     const { uniqueId, after } = planStep(String(name), timingOf(row), before, Number(row['now_ms']), runs)
     let run: number | undefined
     if (uniqueId !== undefined && await this.#puts.holderOf(session, topic, uniqueId) === undefined) {

@@ -37,6 +37,7 @@ import {
   type NewJob,
   type Outcome,
   type SeenJob,
+  seenState,
   type StoredJob,
   sweepJobsMax
 } from './storage.ts'
@@ -403,12 +404,12 @@ export class MySQLStorage implements JobStorage {
       const rows = await this.#database.rows(`SELECT *, ${now} AS now_ms FROM ${this.#jobs} ${where}`, values)
       const parents = await this.#flows.parentsOf(rows.filter(isChild).map(row => Number(row['id'])))
       return rows.map(row => {
-        const state = row['state'] as SeenJob['state']
+        const state = row['state'] as JobState | 'blocked'
         const waitsForTime = state === 'delayed' || state === 'reserved'
         const parent = parents.get(Number(row['id']))
         return {
           ...stored(row),
-          state,
+          ...seenState(state),
           remainingMs: waitsForTime ? Math.max(0, Number(row['sort_key']) - Number(row['now_ms'])) : 0,
           ...Buffer.isBuffer(row['last_error']) && { lastError: String(row['last_error']) },
           ...parent !== undefined && { parent }

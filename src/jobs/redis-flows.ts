@@ -7,7 +7,7 @@
  *   :finished    sorted set of the other finished jobs, by expiry
  *   :failed      set of the blocked jobs that have a buried descendant
  *   :children    hash from the id of an unfinished job to its children
- *   :totals      hash with the count and the bytes of the finished jobs
+ *   :totals      hash with the count and the bytes of the finished jobs; of a pinned job, only the result counts
  * ```
  *
  * Each of these jobs has `keep`, which may be 0 in a flow. A parent counts its unfinished children in `open`, and its
@@ -47,25 +47,27 @@ local function totals (at)
   return tonumber(found[1]) or 0, tonumber(found[2]) or 0
 end
 
-local function account (at, count, job)
-  redis.call('HINCRBY', at.totals, 'bytes', count * job.bytes)
-  if redis.call('HINCRBY', at.totals, 'count', count) == 0 then redis.call('DEL', at.totals) end
+local function account (at, count, resultBytes)
+  redis.call('HINCRBY', at.totals, 'count', count)
+  if redis.call('HINCRBY', at.totals, 'bytes', count * ${finishedJobBytes} + resultBytes) == 0 then
+    redis.call('DEL', at.totals)
+  end
 end
 
 local function evict (at, id, job)
-  account(at, -1, job)
+  account(at, -1, -job.bytes)
   remove(at, id, job)
 end
 
--- Removes expired results, and then those that expire first until the rest fit. Returns whether they fit, and whether
--- there is more to remove.
+-- Removes expired results, and then those that expire first until the rest fit. Returns whether they may fit, and
+-- whether there is more to remove.
 local function trim (countMax, bytesMax)
   for left = ${sweepJobsMax}, 0, -1 do
     local count, bytes = totals(own)
     local fits = count <= countMax and bytes <= bytesMax
     local first = redis.call('ZRANGE', own.finished, 0, 0, 'WITHSCORES')
     if not first[1] or (fits and tonumber(first[2]) > now) then return fits, false end
-    if left == 0 then return fits, true end
+    if left == 0 then return true, true end
     evict(own, first[1], load(own, first[1]))
   end
 end
@@ -76,6 +78,7 @@ local function unpin (at, id, job)
   local parent = job.parent and select(3, follow(job.parent))
   if parent and not parent.outcome then return end
   local left = redis.call('ZSCORE', at.pinned, id) - now
+  account(at, 1, 0)
   if left > 0 and job.keep > 0 then move(at, id, job, 'finished', left) else evict(at, id, job) end
 end
 
@@ -96,10 +99,11 @@ end
 -- Finishes a job. The recursion may change any other job of the flow, so each is loaded just before its use.
 local function finish (at, id, job, outcome, result)
   if job.state == 'buried' then countBuried(id, job, -1) end
-  job.outcome, job.bytes = outcome, ${finishedJobBytes} + #result
+  job.outcome, job.bytes = outcome, #result
   if result == '' then redis.call('HDEL', at.bodies, id) else redis.call('HSET', at.bodies, id, result) end
-  account(at, 1, job)
-  if not job.parent and not job.open then return move(at, id, job, 'finished', job.keep) end
+  local isInFlow = job.parent or job.open
+  account(at, isInFlow and 0 or 1, job.bytes)
+  if not isInFlow then return move(at, id, job, 'finished', job.keep) end
   move(at, id, job, 'pinned', job.keep)
   if job.open then
     local children = childrenOf(at, id)

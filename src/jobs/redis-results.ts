@@ -26,7 +26,7 @@ type StatusWords = readonly [state: Buffer, result: Buffer, isDropped: number, e
 export class RedisResults {
   readonly bytesMax: number
   readonly #topics: RedisTopics
-  /** The topics of the pending jobs whose status was read, so that polling does not search all topics. */
+  /** The topics of pending jobs that this program has put or polled, so that it need not search all topics. */
   readonly #knownTopics = new Map<number, string>()
   #isUpgraded = false
   /** Infinity during a visit. */
@@ -63,9 +63,17 @@ export class RedisResults {
     if (topic === undefined) return { state: 'unknown' }
     const status = statusOf(await this.#topics.run('statusOf', topic, [textOf(id)]) as StatusWords)
     this.#knownTopics.delete(id)
-    if (status.state === 'pending') this.#knownTopics.set(id, topic)
-    if (this.#knownTopics.size > knownTopicsMax) this.#knownTopics.delete(this.#knownTopics.keys().next().value!)
+    if (status.state === 'pending') this.noteTopic(id, topic)
     return status
+  }
+
+  /**
+   * Call it for each new job that the program may wait for. A search could miss the first job of a topic, while another
+   * program that has found the topic empty removes it from the list and adds it again.
+   */
+  noteTopic (id: number, topic: string): void {
+    this.#knownTopics.set(id, topic)
+    if (this.#knownTopics.size > knownTopicsMax) this.#knownTopics.delete(this.#knownTopics.keys().next().value!)
   }
 
   async children (id: number): Promise<StoredChild[]> {

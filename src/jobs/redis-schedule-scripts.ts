@@ -34,6 +34,13 @@ local function store (record, due, since)
 end
 `
 
+/** Also takes the new record, its two times, and the body. */
+const writing = `
+store(ARGV[3], ARGV[4], ARGV[5])
+redis.call('HSET', base .. 'templates', name, ARGV[6])
+return 1
+`
+
 export const scheduleScripts = {
   /** Takes `due`, `all`, or `one` and a name. Returns the time, and the records. */
   readSchedules: script(
@@ -58,16 +65,10 @@ return job and not job.outcome and job.state
 `
   ),
 
-  /** Also takes the new record, its two times, and the body. */
-  writeSchedule: script(
-    '',
-    comparing,
-    `
-store(ARGV[3], ARGV[4], ARGV[5])
-redis.call('HSET', base .. 'templates', name, ARGV[6])
-return 1
-`
-  ),
+  addSchedule: script('', comparing, writing),
+
+  /** It works in a full Redis, so that a program that sets its schedules can start and work off the backlog. */
+  replaceSchedule: script('allow-oom', comparing, writing),
 
   /**
    * Also takes the record for a step without a job, and its two times. To put a job, it then takes the record for that

@@ -2,8 +2,15 @@
  * Sets and ticks the schedules of a Redis storage.
  *
  * A name is unique across topics, but in a cluster no script can touch two of them. A *directory* therefore says which
- * topic each name belongs to, and only the record in that topic counts. Setting a schedule changes the directory first.
- * A record that a crash or a race has left in another topic is thus not listed, and is stopped when it comes due.
+ * topic each name belongs to, and only the record in that topic counts. A record that a crash or a race has left in
+ * another topic is not listed, and is stopped when it comes due.
+ *
+ * A schedule changes its topic in four steps, and keeps ticking if the call fails after any of them:
+ *
+ * 1. A standby copy of the record is written to the new topic. It does not tick for a minute.
+ * 2. The directory changes.
+ * 3. The record in the former topic is removed. It may have ticked since the first step.
+ * 4. Its final position replaces the standby copy.
  */
 import { cryptoRandom, uuidHex } from '../base/prng.ts'
 import { Timetable } from '../base/timing/timetable.ts'
@@ -11,7 +18,7 @@ import { ruleOf, timingOfRule } from '../base/timing/timing.ts'
 import { RingMQError } from '../client/errors/error.ts'
 import { type Argument, type RedisTopics, textOf } from './redis-topics.ts'
 import type { NewSchedule, SeenSchedule } from './storage-features.ts'
-import type { SeenJob } from './storage.ts'
+import type { JobState } from './storage.ts'
 import { fullRetryMs, isRunning, planStep, type Progression, tooManySchedules } from './ticking.ts'
 
 /** The stored form of a schedule, as JSON. */
@@ -34,6 +41,7 @@ interface Read {
 
 /** A compare-and-set fails only if another call has succeeded, so this many programs can set a schedule at once. */
 const triesMax = 1000
+const standbyMs = 60_000
 
 export class RedisSchedules {
   readonly #topics: RedisTopics
@@ -45,27 +53,19 @@ export class RedisSchedules {
     this.#directory = `${topics.prefix}:{schedules}:`
   }
 
-  async set ({ name, job: { topic, body, priority, ttrMs, keepMs }, timing }: NewSchedule): Promise<void> {
+  async set (schedule: NewSchedule): Promise<void> {
+    const { name, job: { topic } } = schedule
+    const [home] = await this.#homesOf([name])
+    if (home === topic) return await this.#write(schedule, found => found)
+    if (typeof home === 'string') {
+      const { schedules: [current] } = await this.#read(home, 'one', name)
+      await this.#write(schedule, found => laterOf(current?.record, found), standbyMs)
+    }
     const registered = await this.#topics.runAt('registerSchedule', this.#directory, [name, topic])
     if (registered === 0) throw tooManySchedules()
     const former = String(registered)
     const moved = former === '' || former === topic ? undefined : await this.#take(former, name)
-    for (let left = triesMax; left > 0; left--) {
-      const { nowMs, schedules: [found] } = await this.#read(topic, 'one', name)
-      const [previous] = [moved, former === '' ? undefined : found?.record].filter(record => record !== undefined)
-        .sort((a, b) => b.position.sinceMs - a.position.sinceMs)
-      const position = new Timetable(timing).start(
-        nowMs,
-        previous && { ...previous, timing: timingOfRule(previous.rule) }
-      )
-      const { lastRun = 0, lastTopic = topic, droppedTicks = 0 } = previous ?? {}
-      const [rule, revision] = [ruleOf(timing), uuidHex(cryptoRandom)]
-      const record = { name, rule, priority, ttrMs, keepMs, position, lastRun, lastTopic, droppedTicks, revision }
-      if (await this.#topics.run('writeSchedule', topic, [name, found?.text ?? '', ...wordsOf(record), body]) === 1) {
-        return
-      }
-    }
-    throw contended(name)
+    await this.#write(schedule, found => former === '' ? undefined : laterOf(moved, found))
   }
 
   async delete (name: string): Promise<boolean> {
@@ -107,10 +107,35 @@ export class RedisSchedules {
     }
   }
 
+  /**
+   * Writes the record in the schedule's topic.
+   *
+   * @param previousOf  returns the record that the new one continues, given the one in that topic
+   * @param pauseMs     how long the record must not tick
+   */
+  async #write (
+    { name, job: { topic, body, priority, ttrMs, keepMs }, timing }: NewSchedule,
+    previousOf: (found: ScheduleRecord | undefined) => ScheduleRecord | undefined,
+    pauseMs = 0
+  ): Promise<void> {
+    for (let left = triesMax; left > 0; left--) {
+      const { nowMs, schedules: [found] } = await this.#read(topic, 'one', name)
+      const previous = previousOf(found?.record)
+      const before = previous && { ...previous, timing: timingOfRule(previous.rule) }
+      const position = new Timetable(timing).start(nowMs, before)
+      const { lastRun = 0, lastTopic = topic, droppedTicks = 0 } = previous ?? {}
+      const [rule, revision] = [ruleOf(timing), uuidHex(cryptoRandom)]
+      const record = { name, rule, priority, ttrMs, keepMs, position, lastRun, lastTopic, droppedTicks, revision }
+      const words = [name, found?.text ?? '', ...wordsOf(record, nowMs + pauseMs), body]
+      if (await this.#topics.run(found === undefined ? 'addSchedule' : 'replaceSchedule', topic, words) === 1) return
+    }
+    throw contended(name)
+  }
+
   async #step (topic: string, text: string, record: ScheduleRecord, nowMs: number): Promise<void> {
     const { name, rule, priority, ttrMs, keepMs, lastRun, lastTopic } = record
     const lastState = await this.#topics.run('stateOf', lastTopic, [textOf(lastRun)]) as Buffer | null
-    const state = lastState?.toString() as SeenJob['state'] | undefined
+    const state = lastState?.toString() as JobState | undefined
     const isLastRunning = isRunning({ topic: lastTopic, state }, topic)
     const { uniqueId, after } = planStep(name, timingOfRule(rule), record, nowMs, isLastRunning)
     const words = [name, text, ...wordsOf({ ...record, ...after(undefined) })]
@@ -155,9 +180,12 @@ export class RedisSchedules {
   }
 }
 
-const wordsOf = (record: ScheduleRecord): Argument[] => [
+const laterOf = (a: ScheduleRecord | undefined, b: ScheduleRecord | undefined): ScheduleRecord | undefined =>
+  (b?.position.sinceMs ?? -Infinity) > (a?.position.sinceMs ?? -Infinity) ? b : a
+
+const wordsOf = (record: ScheduleRecord, earliestMs = -Infinity): Argument[] => [
   JSON.stringify(record),
-  record.position.dueMs,
+  Math.max(record.position.dueMs, earliestMs),
   record.position.sinceMs
 ]
 

@@ -29,6 +29,7 @@ import {
   type NewJob,
   type Outcome,
   type SeenJob,
+  seenState,
   type StoredJob
 } from './storage.ts'
 
@@ -128,7 +129,10 @@ export class RedisStorage implements JobStorage {
         return [textOf(ids[index]!), priority, delayMs, ttrMs, body, uniqueId, keepMs]
       })
       const [found] = await Promise.all([this.#topics.run('put', topic, words), this.#topics.remember([topic])])
-      for (const [i, index] of indexes.entries()) ids[index] = Number((found as Buffer[])[i])
+      for (const [i, index] of indexes.entries()) {
+        ids[index] = Number((found as Buffer[])[i])
+        if (jobs[index]!.keepMs !== undefined) this.#results.noteTopic(ids[index], topic)
+      }
     }))
     return ids
   }
@@ -164,8 +168,8 @@ export class RedisStorage implements JobStorage {
   }
 
   async extend ({ id, topic }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
-    return await this.#topics.run('extend', topic, [textOf(id), token, ...progress === undefined ? [] : [progress]]) ===
-      1
+    const words = progress === undefined ? [textOf(id), token] : [textOf(id), token, progress]
+    return await this.#topics.run('extend', topic, words) === 1
   }
 
   async sweep (topics: readonly string[]): Promise<number> {
@@ -224,6 +228,7 @@ export class RedisStorage implements JobStorage {
       this.#topics.run('putFlow', topic, [onChildFailure, uniqueId, ...words]),
       this.#topics.remember(topics)
     ])
+    this.#results.noteTopic(Number(root), topic)
     return Number(root)
   }
 
@@ -270,15 +275,10 @@ export class RedisStorage implements JobStorage {
   async #see (topic: string, ids: readonly string[]): Promise<SeenJob[]> {
     if (ids.length === 0) return []
     return rows(await this.#topics.run('see', topic, ids), 12).map(row => {
-      const [state, remainingMs, lastError, parent] = row.slice(8).map(String) as [
-        SeenJob['state'],
-        string,
-        string,
-        string
-      ]
+      const [state, remainingMs, lastError, parent] = row.slice(8).map(String) as [string, string, string, string]
       return {
         ...stored(topic, row),
-        state,
+        ...seenState(state as JobState | 'blocked'),
         remainingMs: Number(remainingMs),
         ...lastError !== '' && { lastError },
         ...parent !== '' && { parent: Number(parent) }
@@ -287,11 +287,12 @@ export class RedisStorage implements JobStorage {
   }
 }
 
-const rows = (values: unknown, width: number): unknown[][] =>
-  Array.from(
-    { length: (values as unknown[]).length / width },
-    (_, index) => (values as unknown[]).slice(index * width, (index + 1) * width)
-  )
+function rows (response: unknown, width: number): unknown[][] {
+  const values = response as unknown[]
+  const found: unknown[][] = []
+  for (let start = 0; start < values.length; start += width) found.push(values.slice(start, start + width))
+  return found
+}
 
 const stored = (
   topic: string,

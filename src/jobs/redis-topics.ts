@@ -28,7 +28,7 @@ export class RedisTopics {
     return base.slice(`${this.prefix}:{topic:`.length, -'}:'.length)
   }
 
-  /** This method and the next two are not async, to save promises on a path that every job takes. */
+  /** The methods on the path of every job avoid `async` where they can, because its promises cost measurable time. */
   request<T> (command: (client: Commands) => Promise<T>): Promise<T> {
     return this.#connection.run(command)
   }
@@ -45,8 +45,10 @@ export class RedisTopics {
 
   /** Returns ids for new jobs. */
   async newIds (count: number): Promise<number[]> {
-    const last = await this.request(async client => await client.incrby(`${this.prefix}:ids`, count))
-    return Array.from({ length: count }, (_, index) => last - count + 1 + index)
+    const last = await this.request(client => client.incrby(`${this.prefix}:ids`, count))
+    const ids: number[] = []
+    for (let id = last - count + 1; id <= last; id++) ids.push(id)
+    return ids
   }
 
   /** Returns the topics that may have jobs or results. */
@@ -55,8 +57,8 @@ export class RedisTopics {
   }
 
   /** Lists topics. Send it just after the script that gives them jobs, or another client could forget them again. */
-  async remember (topics: readonly string[]): Promise<void> {
-    await this.request(async client => await client.sadd(`${this.prefix}:topics`, ...topics))
+  remember (topics: readonly string[]): Promise<unknown> {
+    return this.request(client => client.sadd(`${this.prefix}:topics`, ...topics))
   }
 
   /** Removes an empty topic from the list. Another client may put a job concurrently, so it checks again afterwards. */

@@ -17,6 +17,7 @@ import {
   type NewJob,
   type Outcome,
   type SeenJob,
+  seenState,
   type StoredJob,
   sweepJobsMax
 } from './storage.ts'
@@ -229,7 +230,7 @@ export class SQLiteJobs {
     const isTimed = row.state === 'delayed' || row.state === 'reserved'
     return {
       ...this.#stored(row),
-      state: stateOf(row.state) as SeenJob['state'],
+      ...seenState(stateOf(row.state) as JobState | 'blocked'),
       remainingMs: isTimed ? Math.max(0, row.rank - this.nowMs) : 0,
       ...lastError !== null && { lastError },
       ...parent !== null && { parent }

@@ -120,13 +120,13 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     return this.#file.all<Head>('SELECT id FROM {jobs} WHERE parent = ? ORDER BY id', id).map(({ id }) => id)
   }
 
-  content ({ id, state, isResultDropped }: SQLiteNode): Partial<StoredStatus> {
+  content ({ id, state, rank, isResultDropped }: SQLiteNode): Partial<StoredStatus> {
     if (state === 'reserved') {
       const { progress } = this.#file.get<{ progress: Uint8Array | null }>(
         'SELECT progress FROM {jobs} WHERE id = ?',
         id
       )!
-      return progress === null ? {} : { progress: bufferOf(progress) }
+      return progress === null || rank <= this.#jobs.nowMs ? {} : { progress: bufferOf(progress) }
     }
     const result = this.#jobs.body(id)
     return isResultDropped === 1 ? { isResultDropped: true } : result.length === 0 ? {} : { result }
@@ -153,13 +153,13 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
       WHERE id = ?`
     this.#file.run(sql, ending, this.#jobs.nowMs + job.keepMs, job.keepMs, Number(isDropped), error, job.id)
     this.#jobs.setBody(job.id, result)
-    this.#countFinished(1, result.length)
+    if (result.length > 0) this.#countFinished(0, result.length)
     this.#leaveLane(job)
   }
 
   unpin ({ id }: SQLiteNode): void {
     const sql = 'UPDATE {jobs} SET is_expiring = 1, rank = min(rank, ? + wait_ms) WHERE id = ? AND is_expiring IS NULL'
-    this.#file.run(sql, this.#jobs.nowMs, id)
+    if (this.#file.run(sql, this.#jobs.nowMs, id) === 1) this.#countFinished(1, 0)
   }
 
   unblock (job: SQLiteNode): void {
@@ -189,12 +189,12 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   #removeFinished (id: number): void {
     const { bytes } = this.#file.get<{ bytes: number }>('SELECT length(body) AS bytes FROM {bodies} WHERE id = ?', id)!
     this.#jobs.apply(id, { to: 'deleted' })
-    this.#countFinished(-1, bytes)
+    this.#countFinished(-1, -bytes)
   }
 
-  #countFinished (change: 1 | -1, resultBytes: number): void {
+  #countFinished (jobs: number, resultBytes: number): void {
     const sql = 'UPDATE ringmq_finished SET count = count + ?, bytes = bytes + ?'
-    this.#file.run(sql, change, change * (finishedJobBytes + resultBytes))
+    this.#file.run(sql, jobs, jobs * finishedJobBytes + resultBytes)
   }
 
   #leaveLane ({ state, topic, key }: SQLiteNode): void {

@@ -70,8 +70,9 @@ export interface StoredJob extends JobKey {
 
 /** A job that was inspected without reserving it. */
 export interface SeenJob extends StoredJob {
-  /** A job of a flow is `blocked` while it waits for its children, even if it also has a delay. */
-  readonly state: JobState | 'blocked'
+  readonly state: JobState
+  /** True while a job of a flow waits for its children. Its state is then `delayed`, with or without a delay. */
+  readonly isBlocked?: boolean | undefined
   /**
    * The time until a delayed job is due or a reservation expires. It is 0 in other states, and once the time has
    * passed.
@@ -107,11 +108,11 @@ export type Outcome =
   }
 
 /** How many jobs are in each state. Finished jobs whose results are kept do not count. */
-export interface JobCounts extends Readonly<Record<JobState, number>> {
+export type JobCounts = Readonly<Record<JobState, number>> & {
   /** The jobs that wait for their children, and are counted in no other state. It is omitted if there are none. */
-  readonly blocked?: number | undefined
+  readonly blocked?: number
   /** How many of the blocked jobs have a buried descendant. It is omitted if there are none. */
-  readonly failed?: number | undefined
+  readonly failed?: number
 }
 
 /**
@@ -181,7 +182,7 @@ export interface JobStorage extends Partial<ResultStorage & FlowStorage & LimitS
   /**
    * Returns the jobs that will leave this state first: ready jobs in claim order, delayed and reserved jobs by
    * deadline, and buried jobs by id or by time of burial. It may return fewer than `count`, but at least one if any
-   * exists. Blocked jobs are in none of these states, and keys and limits need not affect the order.
+   * exists. Blocked jobs are left out, and keys and limits need not affect the order.
    */
   first(topic: string, state: JobState, count: number): Promise<SeenJob[]>
   /** Counts the jobs of the given topic, or of all topics. Topics without jobs are omitted. */
@@ -193,6 +194,10 @@ export const sweepJobsMax = 1000
 
 /** The last error of a job whose reservation has expired. */
 export const expiredText = 'the time to run (TTR) expired'
+
+/** A blocked job shows as delayed, because programs that know no flows rely on there being four states. */
+export const seenState = (state: JobState | 'blocked'): Pick<SeenJob, 'state' | 'isBlocked'> =>
+  state === 'blocked' ? { state: 'delayed', isBlocked: true } : { state }
 
 /** Whether a call of `finish` gives the attempt back. */
 export const isPostponed = (token: string | undefined, outcome: Outcome): boolean =>

@@ -170,8 +170,9 @@ export class Task<T, Result = unknown> {
    *
    * @returns the id of the root
    *
-   * @example const id = await zip.putFlow('holiday', { keep: '1h', children: photos.map(photo => resize.child(photo))
-   *   })
+   * @example
+   * const children = photos.map(photo => resize.child(photo))
+   * const id = await zip.putFlow('holiday', { keep: '1h', children })
    */
   async putFlow (value: T, options: Omit<Flow, 'topic' | 'body'>): Promise<number> {
     return await this.#queue.putFlow(this.#jobOf(value, options))

@@ -19,6 +19,7 @@ import { startTimer } from '../client/timers.ts'
 import type { Job } from './job.ts'
 import { reactMsMax } from './stopping.ts'
 import type { JobStorage } from './storage.ts'
+import { noteSweepFailure } from './sweeps.ts'
 
 export interface WaitOptions {
   readonly timeoutMs?: number | undefined
@@ -214,8 +215,10 @@ export class WaitingWorkers {
       return 0
     }
     const topics = [...new Set(groups.flatMap(([worker]) => worker!.topics))]
-    // The error can be ignored: a failing storage also fails the claims, which report the error to their workers.
-    const sweeping = this.#storage.sweep(topics).catch(() => pollMs)
+    const sweeping = this.#storage.sweep(topics).catch((error: RingMQError) => {
+      noteSweepFailure(error)
+      return pollMs
+    })
     const claims = groups.map(async workers => await this.#claimFor(line, workers))
     return Math.min(await sweeping, ...await Promise.all(claims))
   }

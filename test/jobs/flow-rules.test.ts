@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
-import t from 'tap'
+import t, { type Test } from 'tap'
 import { MemoryStorage } from '../../src/jobs/memory-storage.ts'
 import { SQLiteStorage } from '../../src/jobs/sqlite-storage.ts'
 import type { JobStorage, Outcome } from '../../src/jobs/storage.ts'
@@ -95,12 +95,27 @@ t.test('no parent is claimed early, no flow is stuck, and nothing is left over',
 })
 
 for (const name of ['memory', 'SQLite']) {
-  t.test(`results beyond the budget evict the earliest, but never a child's: ${name}`, async t => {
+  const open = async (t: Test): Promise<FullStorage> => {
     const bytesMax = 400_000
     const storage = (name === 'memory'
       ? new MemoryStorage({ bytesMax })
       : new SQLiteStorage({ path: join(t.testdir(), 'jobs.db'), bytesMax, flush: 'os' })) as JobStorage as FullStorage
     await storage.open()
+    return storage
+  }
+
+  t.test(`children that wait for their parent cost the budget only their results: ${name}`, async t => {
+    const storage = await open(t)
+    const [id] = await storage.put([newJob('a', { keepMs: hourMs })]) as [number]
+    const children = Array.from({ length: 210 }, () => ({ ...newJob('a'), parent: 210 }))
+    const root = await storage.putFlow([...children, newJob('b')], 'fail')
+    await Promise.all((await take(storage, 'a', 211)).map(async job => await end(storage, job, resultOf('x'))))
+    const statuses = [await storage.status(id), ...await storage.children(root)]
+    t.equal(statuses.filter(({ result }) => result !== undefined).length, 211)
+  })
+
+  t.test(`results beyond the budget evict the earliest, but never a child's: ${name}`, async t => {
+    const storage = await open(t)
     const completeAll = async (): Promise<void> => {
       for (const job of await take(storage, 'a', 9)) await end(storage, job, resultOf('x'.repeat(40_000)))
     }

@@ -1,7 +1,7 @@
 /** Tests results, flows and schedules on a MariaDB that the caller has started. */
 import type { Test } from 'tap'
 import { timingOf } from '../../src/client/schedule-timing.ts'
-import { resultsBytesMax } from '../../src/jobs/bounds.ts'
+import { resultsBytesMax, resultsMax } from '../../src/jobs/bounds.ts'
 import { MySQLConnection } from '../../src/jobs/mysql-connection.ts'
 import { MySQLStorage } from '../../src/jobs/mysql-storage.ts'
 import { now } from '../../src/jobs/mysql-tables.ts'
@@ -80,6 +80,15 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
       { result: Buffer.from('12345678') },
       { state: 'done', isResultDropped: true }
     ])
+  })
+
+  t.test('children that wait for their parent do not count towards the million results', async t => {
+    await start(t)
+    const storage = await open(t)
+    await database.run(`INSERT INTO ${prefix}_totals VALUES (-1, ${resultsMax - 1}, 0)`)
+    const root = await storage.putFlow([...[1, 2].map(() => ({ ...newJob('a'), parent: 2 })), newJob('b')], 'fail')
+    for (const job of await take(storage, 'a', 2)) await end(storage, job, resultOf('x'))
+    t.same((await storage.children(root)).map(({ result }) => String(result)), ['x', 'x'])
   })
 
   t.test('while no worker sweeps, cancelled flows remove the results that have expired', async t => {

@@ -5,6 +5,7 @@ import {
   type Flow,
   type FlowChild,
   JobQueue,
+  type JobState,
   type JobStorage,
   MemoryStorage,
   PermanentError,
@@ -142,6 +143,37 @@ t.test('a schedule runs in virtual time, also after the clock has jumped ahead a
   t.strictSame([await runsAfter(0), await runsAfter(dayMs)], [2, 3])
 })
 
+t.test('schedules keep ticking while all workers are busy', async t => {
+  const clock = new VirtualClock()
+  await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
+  await queue.setSchedule('slow', { topic: 'a', body: 'slow', ttr: '1d' }, { every: '1h' })
+  clock.advance(3_600_000)
+  const job = await queue.reserve('a')
+  clock.advance(3_600_000)
+  await until(async () => (await queue.listSchedules())[0]!.droppedTicks === 1, 'the overlapping tick is dropped')
+  await queue.delete(job!)
+  t.equal(await queue.reserve('a', { timeout: 0 }), undefined)
+})
+
+t.test('a sweep that fails while claims succeed causes a warning', async t => {
+  const storage = new MemoryStorage()
+  storage.sweep = async () => await Promise.reject(new RingMQError('STORAGE_FAILED', 'SELECT command denied'))
+  const warnings = t.capture(process, 'emitWarning')
+  await using queue = await new JobQueue({ storage }).start()
+  for (let round = 0; round < 2; round++) await queue.reserve('a', { timeout: 0 })
+  t.match(warnings(), { length: 1, 0: { args: [/SELECT command denied/] } })
+})
+
+t.test('a blocked job fits the types of programs that know no flows', async t => {
+  await using queue = await new JobQueue().start()
+  const id = await queue.putFlow({ topic: 'a', body: '', children: [{ topic: 'b', body: '' }] })
+  const job = (await queue.peek(id))!
+  const state: JobState = job.state
+  const counts: Record<string, number> = await queue.stats('a')
+  t.strictSame([state, job.isBlocked, counts['blocked']], ['delayed', true, 1])
+  await t.rejects(queue.kick(id), { code: 'NOT_FOUND', message: /waits for its children/ })
+})
+
 t.test('a wait outlasts an outage, and ends with its timeout, its signal or the queue', async t => {
   const storage = new MemoryStorage()
   const queue = await new JobQueue({ storage }).start()
@@ -233,6 +265,7 @@ t.test('invalid arguments are named, and nothing is stored', async t => {
     [() => queue.put('a', '', { keep: '8d' }), /keep.*7d/],
     [() => queue.put('a', '', { key: 'ü'.repeat(101) }), /key.*200 bytes/],
     [() => queue.setLimits('a', { concurrency: 0 }), /concurrency/],
+    [() => queue.setLimits('a', { attemptsMax: 65_536 }), /attemptsMax.*65535/],
     [() => queue.setLimits('a', { per: '1s' }), /need a rate/],
     [() => queue.setLimits('a', { rate: 1, per: '1h' }), /per/],
     [() => queue.setSchedule('s', job, { cron: '61 * * * *' }), /cron expression/],

@@ -1,6 +1,7 @@
 /** Tests results, flows and schedules on a Redis that the caller has started. */
 import type { Test } from 'tap'
 import { timingOf } from '../../src/client/schedule-timing.ts'
+import { resultsMax } from '../../src/jobs/bounds.ts'
 import { keyNames } from '../../src/jobs/redis-lua.ts'
 import { scripts } from '../../src/jobs/redis-scripts.ts'
 import { RedisStorage } from '../../src/jobs/redis-storage.ts'
@@ -83,6 +84,48 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
     t.match(await storage.listSchedules(), { length: 1, 0: { topic: 'b' } })
   })
 
+  t.test('a schedule keeps its tick, whichever request fails while it changes its topic', async t => {
+    const subject = await start(t)
+    const storage = await connect(t)
+    const { runAt } = RedisTopics.prototype
+    let left = Infinity
+    RedisTopics.prototype.runAt = async function (...request) {
+      if (left-- === 0) throw new Error('the connection is lost')
+      return await runAt.apply(this, request)
+    }
+    await storage.setSchedule(reportOn('a'))
+    for (let requests = 0, isSet = false; !isSet; requests++) {
+      await subject.advance(24 * hourMs)
+      left = requests
+      isSet = await storage.setSchedule(reportOn('b')).then(() => true, () => false)
+      left = Infinity
+      await subject.advance(61_000)
+      const jobs = await take(storage, ['a', 'b'], 9)
+      t.equal(jobs.length, 1, `after ${requests} requests`)
+      t.same((await storage.listSchedules()).map(({ topic }) => topic), jobs.map(({ topic }) => topic))
+      for (const job of jobs) await end(storage, job, resultOf(''))
+      await storage.setSchedule(reportOn('a'))
+    }
+  })
+
+  t.test('a new job has a status while the statistics of another program unlist its topic', async t => {
+    await start(t)
+    const storage = await connect(t)
+    const [id] = await storage.put([newJob('a', { keepMs: hourMs })]) as [number]
+    const root = await storage.putFlow([{ ...newJob('a'), parent: 1 }, newJob('a')], 'fail')
+    await server.call('SREM', 'ringmq:topics', 'a')
+    t.same([await storage.status(id), await storage.status(root)], [{ state: 'pending' }, { state: 'pending' }])
+  })
+
+  t.test('children that wait for their parent do not count towards the million results', async t => {
+    await start(t)
+    const storage = await connect(t)
+    await server.call('HSET', 'ringmq:{topic:a}:totals', 'count', String(resultsMax - 1))
+    const root = await storage.putFlow([...[1, 2].map(() => ({ ...newJob('a'), parent: 2 })), newJob('a')], 'fail')
+    for (const job of await take(storage, 'a', 2)) await end(storage, job, resultOf('x'))
+    t.same((await storage.children(root)).map(({ result }) => String(result)), ['x', 'x'])
+  })
+
   if (isCluster) {
     t.test('a flow with two topics is rejected, and stores nothing', async t => {
       await start(t)
@@ -124,6 +167,7 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
     await subject.advance(2 * hourMs)
     await limitMemory(t, 1)
     await t.rejects(storage.setSchedule(reportOn('a')), { code: 'QUEUE_FULL' })
+    await t.resolves((await connect(t)).setSchedule(reportOn('c')), 'a worker that sets its schedule can start')
     await end(storage, (await take(storage, 'a'))[0], resultOf('x'))
     t.match(await take(storage, 'b'), [{ id: root }])
     t.same([await storage.sweep(['c']), await take(storage, 'c')], [1000, []])

@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { SQLiteStorage } from '../../src/jobs/sqlite-storage.ts'
 import { conformance } from './conformance.ts'
 import { allFeatures, featureConformance } from './features/conformance.ts'
-import type { FeatureSubject } from './features/kit.ts'
+import { end, type FeatureSubject, hourMs, resultOf, take } from './features/kit.ts'
 import { newJob } from './kit.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
@@ -63,6 +63,31 @@ t.test('a full file refuses jobs until others are deleted, and everything else g
   t.match(claimed, { value: [{ id: 1 }] })
   t.equal(await storage.finish({ id: 1, topic: 'a' }, 'token', { to: 'deleted' }), true)
   t.strictSame(await storage.put([big]), [2])
+})
+
+t.test('on a full disk, a job completes without its result, and a failed upgrade leaves the file as it was', async t => {
+  const { exec } = DatabaseSync.prototype
+  const execs = t.capture(DatabaseSync.prototype, 'exec', exec)
+  const storage = new SQLiteStorage({ path: join(t.testdir(), 'jobs.db'), flush: 'os' })
+  await storage.open()
+  const connection = execs()[0]!.receiver as DatabaseSync
+  // SQLite reports this limit with the error code of a full disk, and never sets it below the file's size.
+  const limitPages = (count: number): void => connection.exec(`PRAGMA max_page_count = ${count}`)
+  const flow = [{ ...newJob('a'), parent: 2 }, { ...newJob('a'), parent: 2 }, newJob('b')]
+  limitPages(1)
+  const results = await Promise.allSettled([storage.putFlow(flow, 'fail'), storage.put([newJob('c')])])
+  t.match(results, [{ reason: { code: 'QUEUE_FULL' } }, { value: [1] }])
+  t.same(connection.prepare('SELECT version FROM ringmq_schema').get(), { version: 1 })
+
+  limitPages(1000)
+  const root = await storage.putFlow(flow, 'fail')
+  const [kept] = await storage.put([newJob('a', { keepMs: hourMs })]) as [number]
+  const jobs = await take(storage, 'a', 3)
+  limitPages(1)
+  await Promise.all(jobs.map(async (job, index) => await end(storage, job, resultOf('x'.repeat(index ? 60_000 : 1)))))
+  t.match(await storage.children(root), [{ result: Buffer.from('x') }, { state: 'done', isResultDropped: true }])
+  t.strictSame(await storage.status(kept), { state: 'done', isResultDropped: true })
+  t.match(await take(storage, ['a', 'b'], 9), { length: 1, 0: { id: root } })
 })
 
 t.test('the file stays usable for the program that has its own data in it', async t => {

@@ -18,8 +18,6 @@ import type { Tube, Tubes } from './tubes.ts'
 const firstId = 2 ** 52 + 2 ** 50
 const names = ['concurrency', 'keyConcurrency', 'rate', 'perMs', 'burst', 'attemptsMax'] as const
 const noLimits: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
-/** A row counts attempts in 16 bits, so a higher limit would never be reached. */
-const attemptsMax = 0xffff
 
 export interface LimitRowsOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
@@ -131,7 +129,7 @@ function limitsOf (valueOf: (name: keyof TubeLimits) => number): TubeLimits {
 function limitsProblem (limits: TubeLimits): string | undefined {
   for (const name of names) {
     const value = limits[name]
-    const max = name === 'perMs' ? jobBounds.ratePeriodMsMax : name === 'attemptsMax' ? attemptsMax : jobBounds.limitMax
+    const max = name === 'perMs' ? jobBounds.ratePeriodMsMax : jobBounds[name === 'attemptsMax' ? name : 'limitMax']
     if (!Number.isInteger(value) || value < 0 || value > max) {
       return `${name} must be a whole number up to ${max}, not ${value}`
     }

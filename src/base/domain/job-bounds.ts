@@ -11,6 +11,8 @@ export const jobBounds = {
   /** The number of jobs on the longest path from a flow's root to a leaf. */
   flowDepthMax: 100,
   ratePeriodMsMax: 60_000,
-  /** The highest concurrency, rate, burst or number of attempts in a tube's limits. */
-  limitMax: 2 ** 31 - 1
+  /** The highest concurrency, rate or burst in a tube's limits. */
+  limitMax: 2 ** 31 - 1,
+  /** A broker's row counts attempts in 16 bits, so a higher limit would never be reached. */
+  attemptsMax: 0xffff
 } as const

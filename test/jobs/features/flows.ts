@@ -49,7 +49,7 @@ export function flows (check: Check): void {
       await storage.counts('a'),
       new Map([['a', { delayed: 0, ready: 3, reserved: 0, buried: 0, blocked: 2 }]])
     )
-    t.match(await storage.find(ids.middle), { state: 'blocked', parent: ids.root })
+    t.match(await storage.find(ids.middle), { state: 'delayed', isBlocked: true, parent: ids.root })
     t.equal(await storage.finish(keyOf(ids.middle), undefined, kicked), false, 'a blocked job cannot be kicked')
     const [first, second, side, ...others] = await take(storage, 'a', 9)
     t.strictSame([first!.keepsResult, others], [true, []])

@@ -62,8 +62,11 @@ export function results (check: Check): void {
     t.strictSame(await other.status(id), { state: 'pending', progress: Buffer.from('50 %') })
     await end(storage, job, kicked)
     t.strictSame(await other.status(id), { state: 'pending' })
-    await take(storage, 'a')
+    const [next] = await take(storage, 'a')
     t.strictSame(await other.status(id), { state: 'pending' }, 'the next attempt starts without progress')
+    await storage.extend(next!, next!.token, Buffer.from('5 %'))
+    await subject.advance(60_001)
+    t.equal((await other.status(id)).progress, undefined, 'it ends with the TTR, even before a sweep')
   })
 
   check('a job keeps its last error until the next one', async (t, storage, subject) => {
