@@ -46,6 +46,15 @@ t.test('a user gets what the ACLs allow, and learns which right is missing', asy
   await ok('DELETE /users/a%2Fb')
 })
 
+t.test('a release of slots is audited', async t => {
+  await ok('POST /topics', { name: 'parcels', partitions: 1, replicas: 1 })
+  await ok('POST /topics/parcels/messages?messageGroup=anna', 'x')
+  await ok('POST /topics/parcels/truncate', { below: 'end' })
+  t.same(await ok('POST /topics/parcels/release-slots', {}), { freed: 1, kept: 0 })
+  await until(async () => (await api('GET /audit')).text.includes('orderedRelease'))
+  await ok('DELETE /topics/parcels')
+})
+
 t.test('partitions move, and a broker that is down leaves lists that say so', async t => {
   const partitions = async (): Promise<any[]> => (await ok('GET /topics/secret')).partitions
   const last = (await ok('GET /brokers')).items.find(({ port }: any) => port === brokers.running.get(2)!.port).id

@@ -14,7 +14,7 @@ export interface Change {
   readonly detail?: string | undefined
 }
 
-/** A response, or one of its rows. */
+/** A row of a response. */
 interface Outcome {
   readonly errorCode?: number | undefined
   readonly partitions?: readonly Outcome[] | undefined
@@ -39,7 +39,7 @@ export function audited<Name extends ApiName> (
         const errors = new Map<string | null | undefined, number>()
         for (const row of rowsOf?.(response, context) ?? []) errors.set(row.name, errors.get(row.name) || errorOf(row))
         for (const { name, resource, detail } of changes) {
-          const errorCode = errorOf(response as Outcome) || errors.get(name)
+          const errorCode = (response as Pick<Outcome, 'errorCode'>).errorCode || errors.get(name)
           const failure = errorCode ? errorName(errorCode) : undefined
           context.gateway.audit.change(exchange.session.caller, { api: exchange.api.name, resource, detail, failure })
         }
