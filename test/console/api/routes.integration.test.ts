@@ -59,6 +59,9 @@ t.test('schedules are set, listed and deleted', async t => {
     bytes: 2
   })
   t.match((await api(`PUT ${ofTube}`, { cron: '0 0 30 2 *' })).json, { status: 400, detail: /no next tick/ })
+  t.match((await api('GET /timetable?cron=0+0+30+2+*')).json, { status: 400, detail: /no next tick/ })
+  const { nextRuns } = (await ok('GET /tubes/scheduled/schedules')).items[0]
+  t.same(await ok('GET /timetable?cron=@yearly&timeZone=Asia/Tokyo'), { nextRuns })
   await until(async () => (await ok('GET /topics/scheduled/schedules')).items[0].lastRun !== null)
   t.equal(values(await ok('GET /topics/scheduled/messages'))[0], '1')
   const first = await ok('GET /schedules?limit=1')

@@ -1,13 +1,17 @@
 /** The routes for the schedules of topics and tubes. */
+import { systemClock } from '../../../base/clock.ts'
 import { jobsTopic } from '../../../base/domain/internal-topics.ts'
+import { Timetable } from '../../../base/timing/timetable.ts'
+import { timingProblem } from '../../../base/timing/timing.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { timingOf } from '../../../client/schedule-timing.ts'
 import type { JobSchedule } from '../../../client/schedules/job-schedules.ts'
+import { tickOf } from '../../../client/schedules/schedule-pages.ts'
 import type { Schedule, ScheduleTick } from '../../../client/schedules/schedule.ts'
 import { bytesFrom, headersFrom } from '../bytes.ts'
 import { chunksOf, padded, pageOf, type PageQuery } from '../paging.ts'
-import { notFound } from '../problem.ts'
+import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/schedules.ts'
 import { hasQueue } from '../survey/jobs.ts'
@@ -26,6 +30,16 @@ export const scheduleRoutes = [
       topicSchedules(survey, await door.cluster.userTopics())
     ])
     return { ...pageOfSchedules([...ofTopics, ...ofTubes], query), incomplete: survey.gaps }
+  }),
+
+  route(schemas.previewTimetable, async (_door, { query }) => {
+    const timing = timingOf(query, 'messages')
+    const problem = timingProblem(timing)
+    if (problem !== undefined) throw invalid(problem)
+    const timetable = new Timetable(timing)
+    const positions = [timetable.start(systemClock.wallMs())]
+    while (positions.length < 3) positions.push(timetable.next(positions.at(-1)!))
+    return { nextRuns: positions.map(({ dueMs: atMs, utcOffsetMs }) => showTick(tickOf({ atMs, utcOffsetMs }))) }
   }),
 
   route(schemas.listTopicSchedules, async (door, { params, query }) => {

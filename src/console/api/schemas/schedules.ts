@@ -54,6 +54,15 @@ export const listSchedules = endpoint({
   ...listing
 })
 
+export const previewTimetable = endpoint({
+  method: 'GET',
+  path: '/timetable',
+  summary: 'Check the timing of a schedule, and list its next three runs',
+  right: 'none',
+  query: timing,
+  response: v.object({ nextRuns: v.array(v.object(tick)) })
+})
+
 export const listTopicSchedules = endpoint({
   method: 'GET',
   path: '/topics/:topic/schedules',
