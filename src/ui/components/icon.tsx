@@ -9,6 +9,7 @@ const paths = {
   groups:
     'M9 4a3.5 3.5 0 1 0 0 7 3.5 3.5 0 0 0 0-7M2.5 20a6.5 6 0 0 1 13 0M16 4.5a3.5 3.5 0 0 1 0 6M18.5 15a6 6 0 0 1 3 5',
   clock: `${circle}M12 7v5l3 2`,
+  calendar: 'M4 5h16v16H4zM4 10h16M8 3v4M16 3v4',
   transactions: 'M4 8h15M15 4l4 4-4 4M20 16H5M9 12l-4 4 4 4',
   jobs: 'M3 8h18v12H3zM8 8V4h8v4M3 13h18',
   letter: 'M21 11V5H3v14h9M3 6l9 7 9-7M16 15l5 5M21 15l-5 5',

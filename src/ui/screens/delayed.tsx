@@ -2,7 +2,7 @@
 import type { VNode } from 'preact'
 import type { DelayedMessage, DelayedTotals } from '../../console/api/schemas/pending.ts'
 import { Action, onTopic, Opener } from '../components/action.tsx'
-import { Badge, Card, Empty, Facts, Time } from '../components/basics.tsx'
+import { Badge, Card, Empty, Facts, Time, type Tone } from '../components/basics.tsx'
 import { Dialog } from '../components/dialog.tsx'
 import { AddressForm, Input, momentOf, Row, Select } from '../components/fields.tsx'
 import { History } from '../components/history.tsx'
@@ -16,13 +16,18 @@ import { bytes, count, dateTime, duration, sentence } from '../text/format.ts'
 import { delayedPlots } from './plots.ts'
 
 const noneWaiting = <Empty icon='clock' title='No message is waiting'>
-  A delayed message stays hidden until it is due. To send one, choose “Produce message” on a topic's page and fill in a
-  delay.
+  A delayed message stays hidden until it is due, and a held one until it is released. To send one, choose “Produce
+  message” on a topic's page and fill in a delay or a hold.
 </Empty>
+
+const defaultPriority = 1024
+const tones: Readonly<Record<string, Tone>> = { waiting: 'info', held: 'warning', delivered: 'good', expired: 'bad' }
+const isPending = ({ state }: { state: string }): boolean => state === 'waiting' || state === 'held'
+const dueLabel = (state: string): string => state === 'held' ? 'Expires at' : 'Due at'
 
 export function DelayedTopics (): VNode {
   const totals = useList(api('GET /delayed'))
-  return <Page title='Delayed messages' about='Open a topic to cancel or reschedule its messages.'>
+  return <Page title='Delayed messages' about='Open a topic to cancel, reschedule or release its messages.'>
     <Card>
       <Loaded from={totals}>
         {({ items }) =>
@@ -98,11 +103,24 @@ export function DelayedMessages ({ topic }: { topic: string }): VNode {
               { title: 'Idempotency key', isMinor: true, value: message => message.ownId ?? '' },
               {
                 title: 'Due',
-                width: 140,
+                width: items.some(({ state }) => state === 'held') ? 224 : 140,
                 value: message => message.dueMs,
-                cell: message => <Time ms={message.dueMs} />
+                cell: ({ state, dueMs }) =>
+                  <>
+                    {state === 'held' && <>
+                      <Badge tone={tones.held}>held</Badge>expires{' '}
+                    </>}
+                    <Time ms={dueMs} />
+                  </>
               },
-              { title: 'Due at', width: 170, isMinor: true, cell: message => dateTime(message.dueMs) },
+              {
+                title: 'Due at',
+                width: 170,
+                isMinor: true,
+                cell: ({ state, dueMs }) => state === 'held' ? 'After its release' : dateTime(dueMs)
+              },
+              items.some(({ priority }) => priority !== undefined) &&
+              numberColumn('Priority', message => message.priority ?? defaultPriority, { width: 80, isMinor: true }),
               numberColumn('Size', message => message.bytes, { width: 88, format: bytes, isMinor: true }),
               {
                 ...actionsColumn<DelayedMessage>(196, message => <Actions topic={topic} message={message} />),
@@ -122,17 +140,19 @@ function Drawer ({ topic, id }: { topic: string, id: string }): VNode {
   return <Dialog kind='drawer' title={`Delayed message ${id}`} onClose={() => change({ id: undefined })}>
     <div class='body'>
       <Loaded from={details}>
-        {({ state, partition, dueMs, ownId, deliveredOffset, history, ...message }) =>
+        {({ state, partition, dueMs, ownId, deliveredOffset, afterReleaseMs, history, ...message }) =>
           <>
             <Facts
               facts={{
-                State: <Badge tone={state === 'waiting' ? 'info' : state === 'delivered' ? 'good' : undefined}>
-                  {state}
-                </Badge>,
+                State: <Badge tone={tones[state]}>{state}</Badge>,
                 Partition: partition,
-                'Due at': dueMs !== null && dateTime(dueMs),
+                [dueLabel(state)]: dueMs !== null && dateTime(dueMs),
+                'Delay after release': afterReleaseMs !== undefined && duration(afterReleaseMs),
+                Priority: message.priority !== undefined && count(message.priority),
                 Size: bytes(message.bytes),
                 'Idempotency key': ownId,
+                Cancels: message.cancels,
+                Releases: message.releases,
                 'Delivered at': deliveredOffset !== null &&
                   <a href={`${link('topics', topic)}?message=${partition}-${deliveredOffset}`}>
                     Offset {deliveredOffset}
@@ -142,15 +162,15 @@ function Drawer ({ topic, id }: { topic: string, id: string }): VNode {
               <h3>History</h3>
               <ol class='steps'>
                 {history.map((step, index) => <li key={index}>{sentence(step)}</li>)}
-                {state === 'waiting' && <li>
-                  It is due <Time ms={dueMs} />.
+                {isPending({ state }) && <li>
+                  {state === 'held' ? 'Unless it is released, it expires' : 'It is due'} <Time ms={dueMs} />.
                 </li>}
               </ol>
             </div>
           </>}
       </Loaded>
     </div>
-    {details.data?.state === 'waiting' && <footer>
+    {details.data && isPending(details.data) && <footer>
       <Actions topic={topic} message={details.data} />
     </footer>}
   </Dialog>
@@ -159,7 +179,12 @@ function Drawer ({ topic, id }: { topic: string, id: string }): VNode {
 function Actions ({ topic, message }: { topic: string, message: DelayedMessage }): VNode {
   const id = message.id!
   const facts = <Facts
-    facts={{ Id: id, Topic: topic, 'Due at': dateTime(message.dueMs), 'Idempotency key': message.ownId }} />
+    facts={{
+      Id: id,
+      Topic: topic,
+      [dueLabel(message.state)]: dateTime(message.dueMs),
+      'Idempotency key': message.ownId
+    }} />
   const reschedule = <Action
     title='Reschedule the message'
     submit='Reschedule'
@@ -186,6 +211,17 @@ function Actions ({ topic, message }: { topic: string, message: DelayedMessage }
         </Row>
       </>}
   </Action>
+  const release = <Action
+    title='Release the message'
+    submit='Release'
+    needs={onTopic('Write', topic)}
+    call={() => api('POST /topics/:topic/delayed/:id/release', { topic, id })}
+    done={() => 'The message is released.'}>
+    <p>
+      The message will be delivered {message.afterReleaseMs ? `in ${duration(message.afterReleaseMs)}` : 'at once'}.
+    </p>
+    {facts}
+  </Action>
   const cancel = <Action
     title='Cancel the message'
     submit='Cancel message'
@@ -197,7 +233,9 @@ function Actions ({ topic, message }: { topic: string, message: DelayedMessage }
     {facts}
   </Action>
   return <>
-    <Opener label={`Reschedule ${id}`} dialog={reschedule}>Reschedule</Opener>
+    {message.state === 'held'
+      ? <Opener label={`Release ${id}`} dialog={release}>Release</Opener>
+      : <Opener label={`Reschedule ${id}`} dialog={reschedule}>Reschedule</Opener>}
     <Opener kind='danger' label={`Cancel ${id}`} dialog={cancel}>Cancel</Opener>
   </>
 }

@@ -13,6 +13,7 @@ import { Group } from './groups/group.tsx'
 import { TubeList } from './jobs/tube-list.tsx'
 import { Tube } from './jobs/tube.tsx'
 import { Overview } from './overview.tsx'
+import { AllSchedules } from './schedules/schedule-list.tsx'
 import { TopicList } from './topics/topic-list.tsx'
 import { Topic } from './topics/topic.tsx'
 import { Transactions } from './transactions.tsx'
@@ -50,8 +51,9 @@ export const sections: readonly Section[] = [
     path: 'jobs',
     title: 'Jobs',
     icon: 'jobs',
-    screen: name => name === undefined ? <TubeList /> : <Tube key={name} name={name} />
+    screen: (name, tab) => name === undefined ? <TubeList /> : <Tube key={name} name={name} tab={tab} />
   },
+  { path: 'schedules', title: 'Schedules', icon: 'calendar', screen: () => <AllSchedules /> },
   {
     path: 'dead-letters',
     title: 'Dead letters',

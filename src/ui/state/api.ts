@@ -19,6 +19,7 @@ import type * as jobs from '../../console/api/schemas/jobs.ts'
 import type * as messages from '../../console/api/schemas/messages.ts'
 import type * as monitoring from '../../console/api/schemas/monitoring.ts'
 import type * as pending from '../../console/api/schemas/pending.ts'
+import type * as schedules from '../../console/api/schemas/schedules.ts'
 import type * as topics from '../../console/api/schemas/topics.ts'
 import type { Call, Query } from '../text/command.ts'
 
@@ -32,6 +33,7 @@ type Modules =
   typeof messages |
   typeof monitoring |
   typeof pending |
+  typeof schedules |
   typeof topics
 type EndpointsIn<Module> = Module extends unknown ? Extract<Module[keyof Module], Endpoint> : never
 type Routes = { [E in EndpointsIn<Modules> as `${E['method']} ${E['path']}`]: E }

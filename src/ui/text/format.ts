@@ -42,6 +42,14 @@ export const duration = orDash(ms => {
 })
 export const seconds = orDash(value => duration(value * 1000))
 
+/** Formats milliseconds exactly, as a form's field takes them. The field stays empty for 0. */
+export function typedDuration (ms: Known): string | undefined {
+  if (!ms) return undefined
+  const units = Object.entries({ d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000 })
+  const [unit, size] = units.find(([, size]) => ms % size === 0) ?? ['ms', 1]
+  return `${ms / size}${unit}`
+}
+
 export function relative (timeMs: number, nowMs: number): string {
   const distanceMs = Math.round(Math.abs(timeMs - nowMs) / 1000) * 1000
   if (distanceMs === 0) return 'now'

@@ -97,6 +97,75 @@ const tasks: Record<string, Task> = {
     await tab.audit()
   },
 
+  async 'releases a held message' (t, { tab, client }) {
+    const delayed = client.delayedProducer()
+    const conditions = { ownId: hostile('order'), hold: '1h', priority: 7 } as const
+    const { id } = await delayed.produceDelayedAfter({ topic: 'reminders', value: 'ship' }, '3d', conditions)
+    await tab.go('Delayed', 'reminders', id)
+    const drawer = tab.page.getByRole('dialog')
+    await checkText(t, drawer, shown('order'), 'Unless it is released, it expires')
+    await tab.control(`Release ${id}`, drawer).click()
+    await tab.submit('Release')
+    t.has(await delayed.query(id), { state: 'waiting', priority: 7 })
+    await tab.control('Close').click()
+  },
+
+  async 'creates a schedule after a preview, edits and deletes it' (t, { tab, queue }) {
+    await tab.go('Schedules', 'Create schedule')
+    await tab.action.getByLabel('Each run is').selectOption('A job')
+    await tab.fill({ Tube: 'reports', Cron: '0 9 29 2 *', 'Time zone': 'Asia/Tokyo', Name: '<b>leap', Body: 'all' })
+    await tab.action.getByText('-02-29 09:00:00+09:00').first().waitFor()
+    t.same(await queue.listSchedules(), [])
+    await tab.submit('Create')
+    await tab.page.getByRole('cell', { name: '-02-29 09:00:00' }).waitFor()
+    await tab.control('<b>leap').click()
+    await tab.control('Edit').click()
+    await tab.fill({ Cron: '0 8 29 2 *', Body: 'all', 'Type the name to confirm': '<b>leap' })
+    await tab.submit('Replace')
+    const timing = { cron: '0 8 29 2 *', timeZone: 'Asia/Tokyo', windowMs: 60_000, overlap: 'skip' }
+    t.has(await queue.listSchedules(), [{ name: '<b>leap', topic: 'reports', timing }])
+    await tab.control('Delete').click()
+    await tab.submit('Delete schedule')
+    await tab.page.getByText('No schedules yet').waitFor()
+    t.same(await queue.listSchedules(), [])
+  },
+
+  async 'finds the buried child that fails a flow, kicks it, and limits its tube' (t, { tab, queue }) {
+    const children = ['cat', 'dog', 'owl'].map(body => ({ topic: 'resize', body, key: hostile('key') }))
+    const root = await queue.putFlow({ topic: 'albums', body: 'pets', children })
+    const reserve = async () => (await queue.reserve('resize', { timeout: '90s' }))!
+    await queue.complete(await reserve(), hostile('result'))
+    const dog = await reserve()
+    await queue.bury(dog, { error: hostile('error') })
+    await tab.go('Jobs', 'albums', 'pets')
+    const table = tab.page.getByRole('table', { name: 'Children' })
+    await checkText(t, table, shown('result'), shown('error'))
+    await table.getByRole('link').first().click()
+    await tab.control(`Kick job ${dog.id}`).click()
+    await tab.submit('Kick')
+    t.same([(await queue.peek(dog.id))?.state, (await queue.status(root)).state], ['ready', 'pending'])
+
+    await reserve()
+    await tab.control('resize').click()
+    await tab.control('Limits and keys').click()
+    await tab.control('Edit limits').click()
+    await tab.fill({ 'Key concurrency': '1', Rate: '500', Period: '1m' })
+    await tab.submit('Save')
+    t.has(await queue.limits('resize'), { keyConcurrency: 1, rate: 500, per: 60_000 })
+    await checkText(t, tab.page.getByRole('main'), 'Limited by key concurrency', shown('key'))
+  },
+
+  async 'releases the slots of a topic' (t, { tab, client, createTopic }) {
+    await createTopic('parcels')
+    const message = { topic: 'parcels', value: 'packed' }
+    const { offset } = await client.orderedProducer().sendOrdered({ orderKey: 'anna', message })
+    await client.admin().deleteRecords('parcels', { 0: offset + 1 })
+    await tab.go('Topics', 'parcels', 'Partitions', 'Release slots')
+    await tab.fill({ 'Type the name to confirm': 'parcels' })
+    await tab.submit('Release slots')
+    t.equal(await tab.page.getByRole('status').innerText(), 'Released 1 slot.')
+  },
+
   async 'kicks a job' (t, { tab, queue, buryJob }) {
     const [kept, kicked] = [await buryJob('thumbnails', 'rug.heic'), await buryJob('thumbnails', 'lamp.heic')]
     await tab.go('Jobs', 'thumbnails', `Kick job ${kicked}`)

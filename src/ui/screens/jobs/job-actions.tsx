@@ -2,9 +2,10 @@
 import type { VNode } from 'preact'
 import type { Job, Tube } from '../../../console/api/schemas/jobs.ts'
 import { Action, onTube, Opener } from '../../components/action.tsx'
+import { Notice, type Parent } from '../../components/basics.tsx'
 import { BytesView } from '../../components/bytes.tsx'
 import { Input, numberOf, Row, TextArea, type Values } from '../../components/fields.tsx'
-import { api, link } from '../../state/api.ts'
+import { api, link, type QueryFor } from '../../state/api.ts'
 import { plural } from '../../text/format.ts'
 
 export function PutJob ({ tube }: { tube?: string }): VNode {
@@ -12,28 +13,39 @@ export function PutJob ({ tube }: { tube?: string }): VNode {
     title='Put a job'
     submit='Put'
     needs={tube === undefined ? undefined : onTube('Write', tube)}
-    call={({ tube, body = '', priority, delay, ttr }) =>
-      api('POST /tubes/:tube/jobs', { tube: tube!, body, query: { priority: numberOf(priority), delay, ttr } })}
+    call={({ tube, body = '', delay, ...options }) =>
+      api('POST /tubes/:tube/jobs', { tube: tube!, body, query: { ...jobOptionsIn(options), delay } })}
     done={({ id }) => `Put job ${id}.`}
     next={({ tube }) => link('jobs', tube!)}>
     <Input name='tube' label='Tube' initial={tube ?? 'default'} required />
     <TextArea name='body' label='Body' />
-    <Row>
-      <Input
-        name='priority'
-        label='Priority'
-        type='number'
-        min={0}
-        placeholder='1024'
-        hint='The smallest goes first.' />
+    <JobOptions>
       <Input name='delay' label='Delay' placeholder='None' hint='Such as 30s or 2h.' />
-      <Input name='ttr' label='Time to run' placeholder='60s' hint='For each attempt.' />
-    </Row>
+    </JobOptions>
   </Action>
 }
 
-/** A reserved job belongs to its worker, and has no actions. */
-export function JobActions ({ job: { id, tube, state, body } }: { job: Job }): VNode {
+/** The fields that a job has, whether it is put once or by a schedule. */
+export function JobOptions ({ children }: Parent): VNode {
+  return <Row>
+    <Input name='priority' label='Priority' type='number' min={0} placeholder='1024' hint='The smallest goes first.' />
+    {children}
+    <Input name='ttr' label='Time to run' placeholder='60s' hint='For each attempt.' />
+    <Input name='key' label='Key' placeholder='None' hint='Such as a tenant.' />
+    <Input name='keep' label='Keep the result for' placeholder='Not at all' hint='Such as 1h; at most 7d.' />
+  </Row>
+}
+
+/** Reads the fields of {@link JobOptions}. */
+export function jobOptionsIn ({ priority, ttr, key, keep }: Values): QueryFor<'POST /tubes/:tube/jobs'> {
+  return { priority: numberOf(priority), ttr, key, keep }
+}
+
+/** A reserved job belongs to its worker, and a done job has ended. */
+export const canChange = ({ state }: Job): boolean => state !== 'reserved' && state !== 'done'
+
+export function JobActions ({ job }: { job: Job }): VNode {
+  const { id, tube, state, body } = job
   const kick = <Action
     title={`Kick job ${id}`}
     submit='Kick'
@@ -49,13 +61,18 @@ export function JobActions ({ job: { id, tube, state, body } }: { job: Job }): V
     needs={onTube('Delete', tube)}
     call={() => api('POST /jobs/:id/:action', { id, action: 'delete' })}
     done={() => `Deleted job ${id}.`}
-    next={() => link('jobs', tube) + location.search.replace(/&?job=\d+/, '')}>
+    next={() => location.pathname + location.search.replace(/&?job=\d+/, '')}>
     <p>No worker will get this job. This cannot be undone.</p>
+    {(job.parent !== null || job.children > 0) && <Notice tone='warning' title='The job is part of a flow.'>
+      {job.onChildFailure === 'run'
+        ? 'Its unfinished descendants are cancelled too, and its ancestors run without it.'
+        : 'All unfinished jobs of the flow are cancelled too.'}
+    </Notice>}
     <BytesView label='Body' bytes={body} />
   </Action>
   return <>
     {(state === 'buried' || state === 'delayed') && <Opener label={`Kick job ${id}`} dialog={kick}>Kick</Opener>}
-    {state !== 'reserved' && <Opener kind='danger' label={`Delete job ${id}`} dialog={remove}>Delete</Opener>}
+    {canChange(job) && <Opener kind='danger' label={`Delete job ${id}`} dialog={remove}>Delete</Opener>}
   </>
 }
 

@@ -1,18 +1,20 @@
 /** The list of tubes. */
 import type { VNode } from 'preact'
-import type { Tube } from '../../../console/api/schemas/jobs.ts'
+import type { Job, Tube } from '../../../console/api/schemas/jobs.ts'
 import { Opener } from '../../components/action.tsx'
 import { Badge, Card, Empty, Stat, Stats } from '../../components/basics.tsx'
 import { Loaded, Page } from '../../components/page.tsx'
-import { Filter, numberColumn, Table } from '../../components/table.tsx'
+import { Filter, type Column, numberColumn, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { useList } from '../../state/polling.ts'
 import { count, duration, type Known, rate, sum } from '../../text/format.ts'
 import { PutJob } from './job-actions.tsx'
+import { Hold } from './limits.tsx'
 
 export function TubeList (): VNode {
   const tubes = useList(api('GET /tubes'))
   const items = tubes.data?.items
+  const hasFailed = items?.some(tube => tube.failed > 0) ?? false
   return <Page title='Jobs' actions={<Opener kind='primary' icon='plus' dialog={<PutJob />}>Put job</Opener>}>
     <JobCounts countOf={state => items && sum(items, tube => tube[state])} />
     <Card>
@@ -40,21 +42,16 @@ export function TubeList (): VNode {
                 cell: tube =>
                   <>
                     <a href={link('jobs', tube.name)}>{tube.name}</a>
-                    <Paused tube={tube} />
+                    <Hold tube={tube} isShort />
                     {tube.findings.some(({ code }) => code === 'no-workers') && <Badge tone='warning'>No worker</Badge>}
                   </>
               },
               numberColumn('Ready', tube => tube.ready, { width: 84 }),
               numberColumn('Reserved', tube => tube.reserved, { width: 92, isMinor: true }),
               numberColumn('Delayed', tube => tube.delayed, { width: 92, isMinor: true }),
-              numberColumn('Buried', tube => tube.buried, {
-                width: 92,
-                cell: ({ name, buried }) =>
-                  buried === 0
-                    ? 0
-                    : <a class='toned bad' href={`${link('jobs', name)}?state=buried`}>{count(buried)}</a>
-              }),
-              numberColumn('Longest wait', tube => tube.oldestReadyMs, { width: 124, format: duration, isMinor: true }),
+              hasFailed && { ...troubleColumn('Failed', 'failed'), width: 72, isMinor: true },
+              troubleColumn('Buried', 'buried'),
+              numberColumn('Longest wait', tube => tube.oldestReadyMs, { width: 112, format: duration, isMinor: true }),
               numberColumn('Idle workers', tube => tube.waiting, { isMinor: true }),
               numberColumn('Put', tube => tube.inRate, { width: 84, format: rate, isMinor: true }),
               numberColumn('Finished', tube => tube.outRate, { width: 96, format: rate, isMinor: true })
@@ -64,19 +61,30 @@ export function TubeList (): VNode {
   </Page>
 }
 
-export function JobCounts (
-  { countOf }: { countOf: (state: 'ready' | 'reserved' | 'delayed' | 'buried') => Known }
-): VNode {
+/** Counts the jobs that need an operator, and links to them. */
+function troubleColumn (title: string, state: Job['state']): Column<Tube> {
+  return numberColumn(title, tube => tube[state], {
+    width: 84,
+    cell: tube =>
+      tube[state] === 0
+        ? 0
+        : <a class='toned bad' href={`${link('jobs', tube.name)}?state=${state}`}>{count(tube[state])}</a>
+  })
+}
+
+/** The states of flows and kept results appear only while a job has them. */
+export function JobCounts ({ countOf }: { countOf: (state: Job['state']) => Known }): VNode {
+  const ifAny = (state: Job['state'], label: string, note: string, tone?: 'bad'): VNode | false =>
+    Boolean(countOf(state)) && <Stat label={label} note={note} tone={tone}>{count(countOf(state))}</Stat>
   return <Stats>
     <Stat label='Ready' note='wait for a worker'>{count(countOf('ready'))}</Stat>
     <Stat label='Reserved' note='are being worked on'>{count(countOf('reserved'))}</Stat>
     <Stat label='Delayed' note='are not due yet'>{count(countOf('delayed'))}</Stat>
-    <Stat label='Buried' note='failed, and wait for you' tone={Boolean(countOf('buried')) && 'bad'}>
+    <Stat label='Buried' note='wait for a kick' tone={Boolean(countOf('buried')) && 'bad'}>
       {count(countOf('buried'))}
     </Stat>
+    {ifAny('blocked', 'Blocked', 'wait for children')}
+    {ifAny('failed', 'Failed', 'have a buried child', 'bad')}
+    {ifAny('done', 'Done', 'keep their results')}
   </Stats>
-}
-
-export function Paused ({ tube }: { tube: Tube }): VNode | null {
-  return tube.pauseLeftMs > 0 ? <Badge tone='warning'>Paused for {duration(tube.pauseLeftMs)}</Badge> : null
 }

@@ -3,7 +3,7 @@ import type { VNode } from 'preact'
 import type { Bytes } from '../../../console/api/schemas/common.ts'
 import type { Message, Sent } from '../../../console/api/schemas/messages.ts'
 import { Action, onTopic } from '../../components/action.tsx'
-import { Checkbox, Input, numberOf, Row, Select, TextArea } from '../../components/fields.tsx'
+import { Checkbox, Input, numberOf, Row, Select, TextArea, type Values } from '../../components/fields.tsx'
 import { api } from '../../state/api.ts'
 import { pairsOf } from '../../text/pairs.ts'
 
@@ -12,19 +12,20 @@ export function Produce ({ topic }: { topic: string }): VNode {
     title={`Produce a message to ${topic}`}
     submit='Produce'
     needs={onTopic('Write', topic)}
-    call={({ key, value = '', form, headers, partition, delay, messageGroup }) =>
+    call={({ key, value = '', form, headers, partition, delay, messageGroup, ownId, hold, priority }) =>
       api('POST /topics/:topic/messages/batch', {
         topic,
         body: {
           messages: [{
             key,
             value: form === 'null' ? null : form === 'base64' ? { base64: value.replace(/\s/g, '') } : value,
-            headers: headers === undefined
-              ? undefined
-              : pairsOf(headers, ':').map(([name, value]) => ({ name, value })),
+            headers: headersIn({ headers }),
             partition: numberOf(partition),
             delay,
-            messageGroup
+            messageGroup,
+            ownId,
+            hold,
+            priority: numberOf(priority)
           }]
         }
       })}
@@ -39,14 +40,37 @@ export function Produce ({ topic }: { topic: string }): VNode {
             options={[['text', 'Text or JSON'], ['base64', 'Base64'], ['null', 'Null (a tombstone)']]} />
         </Row>
         {form !== 'null' && <TextArea name='value' label='Value' />}
-        <TextArea name='headers' label='Headers' rows={2} hint='One name: value on each line.' />
+        <HeadersField />
         <Row>
           <Input name='partition' label='Partition' type='number' min={0} placeholder='By key' />
           <Input name='delay' label='Delay' placeholder='Such as 30s or 2h' />
           <Input name='messageGroup' label='Message group' placeholder='None' />
         </Row>
+        <details>
+          <summary>More options for a delayed message</summary>
+          <Row>
+            <Input name='ownId' label='Idempotency key' placeholder='None' hint='Names it for a release or cancel.' />
+            <Input name='hold' label='Hold for' placeholder='Such as 1h' hint='It expires unless it is released.' />
+            <Input
+              name='priority'
+              label='Priority'
+              type='number'
+              min={0}
+              placeholder='1024'
+              hint='The smallest goes first.' />
+          </Row>
+        </details>
       </>}
   </Action>
+}
+
+export function HeadersField (): VNode {
+  return <TextArea name='headers' label='Headers' rows={2} hint='One name: value on each line.' />
+}
+
+/** Reads the {@link HeadersField}. */
+export function headersIn ({ headers }: Values): Array<{ name: string, value: string }> | undefined {
+  return headers === undefined ? undefined : pairsOf(headers, ':').map(([name, value]) => ({ name, value }))
 }
 
 export function Resend ({ topic, message }: { topic: string, message: Message }): VNode {

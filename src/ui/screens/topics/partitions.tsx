@@ -10,7 +10,7 @@ import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
 import { usePolled } from '../../state/polling.ts'
 import { bytes, compact, count } from '../../text/format.ts'
-import { AddPartitions, ChangeLeader, MovePartition } from './topic-actions.tsx'
+import { AddPartitions, ChangeLeader, MovePartition, ReleaseSlots } from './topic-actions.tsx'
 
 type Partition = TopicDetails['partitions'][number]
 
@@ -98,7 +98,8 @@ function SlotFinder ({ topic }: { topic: string }): VNode {
   )
   return <Card
     title='Ordering slots'
-    hint='Each message group has a slot, and each slot a partition, so its messages stay in order.'>
+    hint='Each message group has a slot, and each slot a partition, so its messages stay in order.'
+    actions={<Opener dialog={<ReleaseSlots topic={topic} />}>Release slots</Opener>}>
     <AddressForm>
       <Row>
         <Input name='messageGroup' label='Message group' initial={messageGroup} required />

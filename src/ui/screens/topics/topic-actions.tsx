@@ -4,7 +4,7 @@ import type { Setting } from '../../../console/api/schemas/common.ts'
 import type { TopicDetails } from '../../../console/api/schemas/topics.ts'
 import { Action, onCluster, onTopic } from '../../components/action.tsx'
 import { Facts, Notice } from '../../components/basics.tsx'
-import { Input, numberOf, Row, Select, TextArea, type Values } from '../../components/fields.tsx'
+import { Checkbox, Input, numberOf, Row, Select, TextArea, type Values } from '../../components/fields.tsx'
 import { numberColumn, Table } from '../../components/table.tsx'
 import { api, link } from '../../state/api.ts'
 import { bytes, count, plural, sum } from '../../text/format.ts'
@@ -143,6 +143,31 @@ export function AddPartitions ({ topic }: { topic: TopicDetails }): VNode {
       {plural(length, 'partition')}, and the number can never shrink. New messages of a key may go to another partition
       than the old ones.
     </Notice>
+  </Action>
+}
+
+export function ReleaseSlots ({ topic }: { topic: string }): VNode {
+  return <Action
+    title={`Release the slots of ${topic}`}
+    submit='Release slots'
+    isDestructive
+    confirm={topic}
+    needs={onTopic('Alter', topic)}
+    call={({ deleteMessages, oldProducersStopped }) =>
+      api('POST /topics/:topic/release-slots', {
+        topic,
+        body: { deleteMessages: deleteMessages !== undefined, oldProducersStopped: oldProducersStopped !== undefined }
+      })}
+    done={({ freed, kept }) =>
+      `Released ${plural(freed, 'slot')}.${kept > 0 ? ` Producers have used ${count(kept)} meanwhile.` : ''}`}>
+    <p>
+      Added partitions then get their share of the message groups. Producers may keep running, but every group must have
+      read all messages, and no delayed message may be waiting.
+    </p>
+    <Checkbox name='deleteMessages' label='Delete the messages, which a later group would read out of order' />
+    <Checkbox
+      name='oldProducersStopped'
+      label='No ordered producer of an earlier version or another library is running' />
   </Action>
 }
 

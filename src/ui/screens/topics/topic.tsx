@@ -16,6 +16,7 @@ import { DelayedMessages } from '../delayed.tsx'
 import { Messages } from '../messages/messages.tsx'
 import { Produce } from '../messages/produce.tsx'
 import { topicPlots } from '../plots.ts'
+import { Schedules } from '../schedules/schedule-list.tsx'
 import { Partitions } from './partitions.tsx'
 import { DeleteTopic, EditSetting, Truncate } from './topic-actions.tsx'
 import { TopicBadges } from './topic-list.tsx'
@@ -25,6 +26,7 @@ const tabs = {
   partitions: 'Partitions',
   groups: 'Groups',
   delayed: 'Delayed',
+  schedules: 'Schedules',
   history: 'History',
   settings: 'Settings',
   acls: 'ACLs'
@@ -54,6 +56,7 @@ export function Topic ({ name, tab = 'messages' }: { name: string, tab: string |
           {tab === 'partitions' && <Partitions topic={topic} />}
           {tab === 'groups' && <Groups topic={topic} />}
           {tab === 'delayed' && <DelayedMessages topic={name} />}
+          {tab === 'schedules' && <Schedules of={{ kind: 'topic', name }} />}
           {tab === 'history' && <History plots={topicPlots} subject={name} />}
           {tab === 'settings' && <TopicSettings topic={topic} />}
           {tab === 'acls' && <Acls topic={name} />}

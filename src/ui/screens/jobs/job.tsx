@@ -1,0 +1,126 @@
+/** One job: its state, the reasons for its failure, its result, and its relatives in a flow. */
+import type { VNode } from 'preact'
+import type { Job, JobStatus } from '../../../console/api/schemas/jobs.ts'
+import { Badge, Facts, Notice, type Tone } from '../../components/basics.tsx'
+import { BytesView, Excerpt, excerptBytes } from '../../components/bytes.tsx'
+import { Dialog } from '../../components/dialog.tsx'
+import { Findings, Loaded } from '../../components/page.tsx'
+import { Table } from '../../components/table.tsx'
+import { useAddress } from '../../state/address.ts'
+import { api, link } from '../../state/api.ts'
+import { useList, usePolled } from '../../state/polling.ts'
+import { count, dateTime, duration } from '../../text/format.ts'
+import { canChange, JobActions } from './job-actions.tsx'
+
+/** The states, and the outcomes of done jobs. Those that need attention come first. */
+const tones = {
+  buried: 'bad',
+  failed: 'bad',
+  reserved: 'info',
+  ready: 'good',
+  delayed: undefined,
+  blocked: undefined,
+  'given up': 'warning',
+  cancelled: 'warning',
+  done: undefined,
+  unknown: undefined
+} as const satisfies Record<string, Tone | undefined>
+const order = Object.keys(tones)
+
+/** Tells the ways apart in which a done job has ended. A child's status has them as its verdict. */
+export function stateOf (job: Job | JobStatus): keyof typeof tones {
+  if (job.state !== 'done') return job.state
+  const end = 'outcome' in job ? job.outcome : job.verdict
+  return end === 'cancelled' ? end : end === 'completed' || end === 'done' ? 'done' : 'given up'
+}
+
+export const byAttention = (a: Job | JobStatus, b: Job | JobStatus): number =>
+  order.indexOf(stateOf(a)) - order.indexOf(stateOf(b))
+
+export function JobState ({ job }: { job: Job | JobStatus }): VNode {
+  return <Badge tone={tones[stateOf(job)]}>{stateOf(job)}</Badge>
+}
+
+export function JobDrawer ({ id }: { id: number }): VNode {
+  const { change } = useAddress()
+  const details = usePolled(api('GET /jobs/:id', { id }))
+  return <Dialog kind='drawer' title={`Job ${id}`} onClose={() => change({ job: undefined })}>
+    <div class='body'>
+      <Loaded from={details}>{job => <Details job={job} />}</Loaded>
+    </div>
+    {details.data && canChange(details.data) && <footer>
+      <JobActions job={details.data} />
+    </footer>}
+  </Dialog>
+}
+
+function Details ({ job }: { job: Job }): VNode {
+  const { hrefWith } = useAddress()
+  const { id, state, parent } = job
+  const isDone = state === 'done'
+  return <>
+    <Findings title={isDone ? 'How this job ended' : 'Why this job failed'} findings={job.findings} />
+    {job.lastError !== null && <Notice tone='bad' title='Last error'>
+      <p>
+        <code>{job.lastError}</code>
+      </p>
+    </Notice>}
+    {job.children > 0 && <Children job={job} />}
+    <Facts
+      facts={{
+        State: <JobState job={job} />,
+        Tube: <a href={link('jobs', job.tube)}>{job.tube}</a>,
+        Key: job.key,
+        Parent: parent !== null && <a href={hrefWith({ job: parent })}>Job {parent}</a>,
+        'If a child is buried': job.children > 0 && (job.onChildFailure === 'run' ? 'Runs anyway' : 'Waits for a kick'),
+        [isDone ? 'Ended at' : 'Put at']: dateTime(job.createdMs),
+        'Due in': state === 'delayed' && duration(job.remainingMs),
+        'Reservation ends in': state === 'reserved' && duration(job.remainingMs),
+        'Result is kept for': job.keepMs > 0 && duration(isDone ? job.remainingMs : job.keepMs),
+        Attempts: job.attempts,
+        ...!isDone && {
+          Priority: count(job.priority),
+          'Time to run': duration(job.ttrMs),
+          Crashes: job.crashes,
+          Timeouts: job.timeouts,
+          Releases: job.releases,
+          Buries: job.buries,
+          Kicks: job.kicks
+        }
+      }} />
+    {job.progress && <BytesView label='Progress' bytes={job.progress} />}
+    {job.result && <BytesView label='Result' bytes={job.result} download={api('GET /jobs/:id/result', { id })} />}
+    {!isDone && <BytesView label='Body' bytes={job.body} download={api('GET /jobs/:id/body', { id })} />}
+  </>
+}
+
+/** All children are loaded, so that a buried one is at the top whatever its id. */
+function Children ({ job }: { job: Job }): VNode {
+  const { hrefWith } = useAddress()
+  const children = useList(
+    api('GET /jobs/:id/children', { id: job.id, query: { limit: 1000, truncate: excerptBytes } })
+  )
+  return <div class='part'>
+    <h3>
+      Children
+      <span class='muted'>{count(job.unfinishedChildren)} of {count(job.children)} unfinished</span>
+    </h3>
+    <Loaded from={children}>
+      {({ items }) =>
+        <Table<JobStatus>
+          label='Children'
+          rows={items.toSorted(byAttention)}
+          keyOf={child => child.id}
+          columns={[
+            { title: 'Job', width: 80, cell: ({ id }) => <a href={hrefWith({ job: id })}>{id}</a> },
+            { title: 'State', width: 100, cell: child => <JobState job={child} /> },
+            { title: 'Tube', width: 140, isMinor: true, cell: child => child.tube },
+            {
+              title: 'Result, progress or error',
+              cell: ({ result, progress, lastError }) =>
+                (result ?? progress) === null ? lastError : <Excerpt bytes={result ?? progress} />
+            }
+          ]} />}
+    </Loaded>
+  </div>
+}

@@ -1,0 +1,141 @@
+/** The schedules of all topics and tubes or of one, and the details of a schedule. */
+import type { VNode } from 'preact'
+import type { Schedule } from '../../../console/api/schemas/schedules.ts'
+import { Opener } from '../../components/action.tsx'
+import { Badge, Card, Empty, Facts, Notice, Time } from '../../components/basics.tsx'
+import { Dialog } from '../../components/dialog.tsx'
+import { Loaded, Page } from '../../components/page.tsx'
+import { Filter, numberColumn, Table } from '../../components/table.tsx'
+import { useAddress } from '../../state/address.ts'
+import { api, link } from '../../state/api.ts'
+import { useList } from '../../state/polling.ts'
+import { bytes, count, duration, unknown } from '../../text/format.ts'
+import { DeleteSchedule, SetSchedule, type Target } from './schedule-actions.tsx'
+import { missedTexts, overlapTexts, Runs, timingText } from './timing.tsx'
+
+/** The browser's clock may differ a little from the brokers'. */
+const lateMsMin = 15_000
+
+/** A name is unique within a partition, and among all tubes. */
+const keyOf = ({ topic, partition, name }: Schedule): string => `${topic ?? ''}:${partition ?? ''}:${name}`
+
+export function AllSchedules (): VNode {
+  return <Page title='Schedules' about='A schedule sends a message or puts a job at each of its ticks.'>
+    <Schedules />
+  </Page>
+}
+
+export function Schedules ({ of }: { of?: Target }): VNode {
+  const { query, hrefWith } = useAddress()
+  const list = useList(
+    of === undefined
+      ? api('GET /schedules')
+      : of.kind === 'topic'
+      ? api('GET /topics/:topic/schedules', { topic: of.name })
+      : api('GET /tubes/:tube/schedules', { tube: of.name })
+  )
+  const opened = list.data?.items.find(schedule => keyOf(schedule) === query.schedule)
+  // Stale data must not make a schedule look late.
+  const lateMs = ({ nextRuns: [next] }: Schedule): number => list.loadedMs! - (next?.atMs ?? Infinity)
+  return <Card>
+    <div class='toolbar'>
+      <Filter label='Filter schedules' />
+      <Opener kind={of ? undefined : 'primary'} icon='plus' dialog={<SetSchedule target={of} />}>
+        Create schedule
+      </Opener>
+    </div>
+    <Loaded from={list}>
+      {({ items }) =>
+        <Table<Schedule>
+          label='Schedules'
+          rows={items}
+          keyOf={keyOf}
+          textOf={({ name, topic, tube }) => `${name} ${topic ?? tube}`}
+          sort='Schedule'
+          empty={
+            <Empty icon='calendar' title='No schedules yet'>
+              The brokers can repeat a message or a job, such as a report at 9:00 on every weekday. Choose “Create
+              schedule”.
+            </Empty>
+          }
+          columns={[
+            {
+              title: 'Schedule',
+              value: row => row.name,
+              cell: row => <a href={hrefWith({ schedule: keyOf(row) })}>{row.name}</a>
+            },
+            of === undefined && {
+              title: 'Sends to',
+              isMinor: true,
+              value: row => row.topic ?? row.tube,
+              cell: row => <TargetLink schedule={row} />
+            },
+            { title: 'Timing', width: 240, isMinor: true, cell: timingText },
+            {
+              title: 'Next run',
+              width: 216,
+              value: row => row.nextRuns[0]?.atMs,
+              cell: row =>
+                lateMs(row) >= lateMsMin
+                  ? <Badge tone='bad'>{duration(lateMs(row))} late</Badge>
+                  : row.nextRuns[0]?.localTime
+            },
+            {
+              title: 'Last run',
+              width: 210,
+              isMinor: true,
+              value: row => row.lastRun?.atMs,
+              cell: row => row.lastRun?.localTime ?? unknown
+            },
+            numberColumn('Dropped', row => row.droppedTicks, { width: 84, isMinor: true })
+          ]} />}
+    </Loaded>
+    {opened && <Drawer schedule={opened} isLate={lateMs(opened) >= lateMsMin} />}
+  </Card>
+}
+
+function TargetLink ({ schedule: { topic, tube } }: { schedule: Schedule }): VNode {
+  return <>
+    <Badge>{topic === null ? 'tube' : 'topic'}</Badge>{' '}
+    <a href={topic === null ? link('jobs', tube!) : link('topics', topic)}>{topic ?? tube}</a>
+  </>
+}
+
+function Drawer ({ schedule, isLate }: { schedule: Schedule, isLate: boolean }): VNode {
+  const { change } = useAddress()
+  const { name, topic, partition, tube, lastRun } = schedule
+  return <Dialog kind='drawer' title={`Schedule ${name}`} onClose={() => change({ schedule: undefined })}>
+    <div class='body'>
+      {isLate && <Notice tone='bad' title='The next run is overdue.'>
+        A schedule waits while the disk or the queue is full. See the <a href={link('alerts')}>alerts</a>.
+      </Notice>}
+      <Facts
+        facts={{
+          'Sends to': <TargetLink schedule={schedule} />,
+          Partition: partition,
+          Timing: timingText(schedule),
+          Size: bytes(schedule.bytes),
+          'Catch-up window': duration(schedule.windowMs),
+          'Older ticks': missedTexts[schedule.missed],
+          'If the last job is unfinished': tube !== null && overlapTexts[schedule.overlap],
+          'Dropped ticks': count(schedule.droppedTicks)
+        }} />
+      <div class='part'>
+        <h3>Last run</h3>
+        {lastRun === null ? <p class='muted'>It has not run yet.</p> : <p>
+          {lastRun.localTime}, <Time ms={lastRun.atMs} />: {topic === null
+            ? <a href={`${link('jobs', tube!)}?job=${lastRun.jobId}`}>job {lastRun.jobId}</a>
+            : <a href={`${link('topics', topic)}?message=${partition}-${lastRun.offset}`}>offset {lastRun.offset}</a>}
+        </p>}
+      </div>
+      <div class='part'>
+        <h3>Next runs</h3>
+        <Runs ticks={schedule.nextRuns} />
+      </div>
+    </div>
+    <footer>
+      <Opener dialog={<SetSchedule schedule={schedule} />}>Edit</Opener>
+      <Opener kind='danger' dialog={<DeleteSchedule schedule={schedule} />}>Delete</Opener>
+    </footer>
+  </Dialog>
+}
