@@ -91,6 +91,14 @@ groups:
         annotations:
           summary: A delayed message is more than 10 s overdue
           description: Check the broker's free disk space, and its log for a segment that cannot be read.
+      - alert: RingMQSchedulesOverdue
+        expr: ringmq_schedule_overdue_seconds > 10
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: The tick of a schedule is more than 10 s overdue
+          description: '"ringmq schedule list" shows which. Check the free disk space, and whether the job queue is full.'
       - alert: RingMQGroupLagRising
         expr: max by (job, consumergroup) (ringmq_consumergroup_lag_sum) > max by (job, consumergroup)
           (ringmq_consumergroup_lag_sum offset 5m) and max by (job, consumergroup) (ringmq_consumergroup_lag_seconds) >

@@ -50,12 +50,38 @@ const rows: Readonly<Record<string, readonly Plot[]>> = {
     ['Transactions', 'cps', {
       committed: `sum(${rate('transactions_committed_total')})`,
       aborted: `sum(${rate('transactions_aborted_total')})`
-    }]
+    }],
+    ['Held messages', 'short', byBroker(of('pending_held_messages'))],
+    ['Conditions that were not met', 'cps', {
+      'held messages expired': `sum(${rate('pending_expired_total')})`,
+      'cancels and releases without a target': `sum(${rate('signals_unmatched_total')})`
+    }],
+    ['Cancels and releases that wait', 'short', byBroker(of('signals_waiting'))]
+  ],
+  Schedules: [
+    ['Schedules', 'short', byBroker(of('schedules'))],
+    ['Ticks', 'cps', {
+      run: `sum(${rate('schedule_runs_total')})`,
+      dropped: `sum(${rate('schedule_dropped_ticks_total')})`
+    }],
+    ['Overdue tick', 's', byBroker(of('schedule_overdue_seconds'))]
   ],
   Jobs: [
     ['Ready jobs', 'short', topTen('max', 'tube', of('tube_ready'))],
     ['Oldest ready job', 's', topTen('max', 'tube', of('tube_oldest_ready_seconds'))],
-    ['Jobs', 'cps', { put: `sum(${rate('tube_put_total')})`, deleted: `sum(${rate('tube_deleted_total')})` }]
+    ['Jobs', 'cps', { put: `sum(${rate('tube_put_total')})`, deleted: `sum(${rate('tube_deleted_total')})` }],
+    ['Tubes at a limit', 'short', {
+      concurrency: `sum(${of('tube_at_concurrency_limit')})`,
+      rate: `sum(${of('tube_at_rate_limit')})`
+    }],
+    ['Keys at their limit', 'short', topTen('max', 'tube', of('tube_keys_at_limit'))],
+    ['Parents in flows', 'short', { blocked: `max(${of('jobs_blocked')})`, failed: `max(${of('jobs_failed')})` }],
+    ['Kept results', 'short', topTen('max', 'tube', of('tube_done'))],
+    ['Size of results', 'bytes', { kept: `max(${of('job_result_bytes')})` }],
+    ['Lost results', 'cps', {
+      dropped: `sum(${rate('job_results_dropped_total')})`,
+      evicted: `sum(${rate('job_results_evicted_total')})`
+    }]
   ],
   Brokers: [
     ['Busiest thread', 'percentunit', byBroker(`max by (instance) (${of('thread_event_loop_utilization_ratio')})`)],

@@ -155,6 +155,16 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       check: above('broker.overdue', overdue),
       summary: (broker, seconds) => `A delayed message on broker ${broker} is ${span(seconds)} overdue`
     },
+    // Unlike a message, a tick is overdue from its due time on, so a new leader needs `forMs` to catch up.
+    SchedulesOverdue: {
+      ...own,
+      severity: 'critical',
+      condition: `The tick of a schedule is more than ${span(overdue)} overdue`,
+      remedy: '"ringmq schedule list" shows which. Check the free disk space, and whether the job queue is full.',
+      promql: `ringmq_schedule_overdue_seconds > ${overdue}`,
+      check: above('scheduleOverdue', overdue),
+      summary: (broker, seconds) => `A schedule on broker ${broker} is ${span(seconds)} overdue`
+    },
     GroupLagRising: {
       severity: 'warning',
       resource: 'group',

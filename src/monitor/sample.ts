@@ -14,6 +14,7 @@ type RuleInput =
   'offline' |
   'quarantined' |
   'routingFailures' |
+  'scheduleOverdue' |
   'inDoubt' |
   'hanging' |
   'certificateLeft' |

@@ -55,6 +55,7 @@ t.test('Prometheus', needs('prometheus', 'promtool'), async t => {
   await queue.put('mail', 'fails')
   await queue.bury((await queue.reserve('mail'))!)
   await queue.put('mail', 'waits')
+  await queue.setLimits('mail', { keyConcurrency: 1 })
   await client.orderedProducer().sendOrderedMessages('orders', [{ messageGroup: 'anna', value: 'in order' }])
   /** Rates need traffic between two scrapes. */
   const work = async (): Promise<void> => {

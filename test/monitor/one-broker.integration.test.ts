@@ -61,9 +61,14 @@ t.test('a full disk, and the deliveries that it holds up', async t => {
     disk.freeBytes = freeBytes
     delete disk.usage
   })
-  const { receiver, run, metrics } = await open(t, { alertsDiskPercent: 90, alertsOverdueMs: 500, alertsLateMs: 400 })
+  const { receiver, run, sdk, metrics } = await open(t, {
+    alertsDiskPercent: 90,
+    alertsOverdueMs: 500,
+    alertsLateMs: 400
+  })
   await run('create-topic --topic orders')
   await run('delay send --topic orders --message hello --after 1h --own-id a')
+  await sdk.delayedProducer().setSchedule('pulse', { topic: 'orders', value: 'tick' }, { every: '1s' })
   // A measurement of the free space is valid for 2 s, so the disk must be full that long before the message is due.
   await until(async () => {
     const startMs = performance.now()
@@ -76,12 +81,14 @@ t.test('a full disk, and the deliveries that it holds up', async t => {
     annotations: { summary: 'The disk of broker broker-1 is 100 % full' }
   })
   await receiver.sees('firing', 'DeliveriesOverdue')
+  await receiver.sees('firing', 'SchedulesOverdue')
   await shows(metrics, /^ringmq_disk_used_ratio 1$/m)
   await shows(metrics, /^ringmq_alerts_firing\{rule="DiskFull"\} 1$/m)
   t.match(await run('alerts list'), /DiskFull.*critical.*firing[^]*Enlarge the disk/)
   free = 1e12
-  for (const rule of ['DiskFull', 'DeliveriesOverdue', 'DeliveriesLate']) await receiver.sees('resolved', rule)
-  t.same(rulesIn(receiver).sort(), ['DeliveriesLate', 'DeliveriesOverdue', 'DiskFull'])
+  const rules = ['DeliveriesLate', 'DeliveriesOverdue', 'DiskFull', 'SchedulesOverdue']
+  for (const rule of rules) await receiver.sees('resolved', rule)
+  t.same(rulesIn(receiver).sort(), rules)
   t.match(await run('alerts list --past'), /DeliveriesLate.*resolved[^]*no alert is firing/)
 })
 

@@ -75,7 +75,12 @@ export const monitorSettings = {
     duration(1),
     'Limit for the 99th percentile of the lateness of deliveries'
   ),
-  alertsOverdueMs: setting('alerts.overdue', '10s', duration(1), 'How long a due message may wait for its delivery'),
+  alertsOverdueMs: setting(
+    'alerts.overdue',
+    '10s',
+    duration(1),
+    "How long a due message or a schedule's tick may wait"
+  ),
   alertsLagForMs: setting('alerts.lag_for', '15m', duration(1), "How long a consumer group's lag may rise"),
   alertsLagAgeMs: setting(
     'alerts.lag_age',

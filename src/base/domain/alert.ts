@@ -11,6 +11,7 @@ export const ruleNames = [
   'RoutingFailures',
   'DeliveriesLate',
   'DeliveriesOverdue',
+  'SchedulesOverdue',
   'GroupLagRising',
   'JobsWaiting',
   'DeadLetters',
