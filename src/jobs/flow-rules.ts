@@ -162,7 +162,7 @@ export interface ResultBudget {
    * backlog of parents would cost all later jobs their results, however small.
    */
   totals(): { readonly count: number, readonly bytes: number }
-  /** Removes the unpinned job that expires first. @returns false if there is none */
+  /** Removes an expired job, or else the oldest that is not pinned. @returns false if there is none */
   evict(): boolean
 }
 

@@ -1,6 +1,6 @@
 /** The jobs of a storage in memory: their changes of state, their results, and the bytes that they take. */
 import type { Clock } from '../base/clock.ts'
-import { Heap } from '../base/collections/heap.ts'
+import { Heap, type HeapItem } from '../base/collections/heap.ts'
 import {
   admitResult,
   type Counter,
@@ -42,15 +42,16 @@ const noExtras: Readonly<Extras> = {
   progress: undefined,
   isResultDropped: false,
   isRun: false,
-  isExpiring: false
+  age: undefined
 }
 
 export class MemoryJobs implements JobNodes<MemoryNode> {
   readonly topics = new Map<string, MemoryTopic>()
   readonly bytesMax: number
   readonly #rows = new Map<number, Row>()
-  /** The finished jobs that are not pinned. */
+  /** The finished jobs that are not pinned, by expiry and by age. */
   readonly #expiring = new Heap<Row>()
+  readonly #byAge = new Heap<HeapItem>()
   readonly #finished = { count: 0, bytes: 0 }
   readonly #clock: Clock
   #bytes = 0
@@ -146,10 +147,11 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     topic.remove(row)
     this.#rows.delete(row.id)
     this.#bytes -= bytesOfRow(row)
-    if (row.uniqueId !== undefined) topic.byUniqueId.delete(row.uniqueId)
+    freeUniqueId(row)
     if (--topic.rowCount === 0) this.topics.delete(topic.name)
-    if (row.extras?.isExpiring !== true) return
+    if (row.extras?.age === undefined) return
     this.#expiring.remove(row)
+    this.#byAge.remove(row.extras.age)
     this.#countFinished(-1, -row.body.length)
   }
 
@@ -198,13 +200,15 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     row.body = Buffer.from(result)
     row.extras!.isResultDropped = isDropped
     this.#countFinished(0, result.length)
+    if (keepMs === 0) freeUniqueId(row)
     row.topic.remove(row)
     this.#enter(row, ending, keepMs)
   }
 
-  unpin ({ row }: MemoryNode): void {
-    if (row.extras!.isExpiring) return
-    row.extras!.isExpiring = true
+  unpin ({ row, keepMs }: MemoryNode): void {
+    if (row.extras!.age !== undefined) return
+    row.extras!.age = { id: row.id, rank: row.rank - keepMs, place: 0 }
+    this.#byAge.add(row.extras!.age)
     this.#expiring.add(row)
     this.#countFinished(1, 0)
   }
@@ -227,12 +231,13 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
 
   evict (): boolean {
     const { first } = this.#expiring
-    if (first !== undefined) this.delete(first)
-    return first !== undefined
+    if (first === undefined) return false
+    this.delete(this.#hasExpired(first) ? first : this.#rows.get(this.#byAge.first!.id)!)
+    return true
   }
 
   #hasExpired (row: Row): boolean {
-    return row.extras?.isExpiring === true && row.rank <= this.#clock.monotonicMs()
+    return row.extras?.age !== undefined && row.rank <= this.#clock.monotonicMs()
   }
 
   #countFinished (jobs: number, resultBytes: number): void {
@@ -264,6 +269,12 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     row.rank = state === 'ready' ? row.priority : state === 'buried' ? 0 : this.#clock.monotonicMs() + waitMs
     row.topic.add(row)
   }
+}
+
+/** A new job may have taken the unique id while a flow still needed this one. */
+function freeUniqueId (row: Row): void {
+  const { uniqueId, topic: { byUniqueId } } = row
+  if (uniqueId !== undefined && byUniqueId.get(uniqueId) === row) byUniqueId.delete(uniqueId)
 }
 
 const plainBytes = ({ body, uniqueId }: Pick<NewJob, 'body' | 'uniqueId'>): number =>

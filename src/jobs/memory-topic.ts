@@ -15,8 +15,8 @@ export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
   isResultDropped: boolean
   /** Whether a schedule has put the job. */
   isRun: boolean
-  /** Whether the job is finished and unpinned. */
-  isExpiring: boolean
+  /** Set once the job is finished and unpinned. Its rank is the time when the job finished. */
+  age: HeapItem | undefined
 }
 
 export interface Row {

@@ -107,7 +107,7 @@ export class MySQLPuts {
 
   get #resultQuery (): string {
     return `SELECT id FROM ${this.#tables.results} FORCE INDEX (by_unique_id)
-      WHERE topic = ? AND unique_id = ? AND (expires_ms IS NULL OR expires_ms > ${now})`
+      WHERE topic = ? AND unique_id = ? AND kept_until_ms > ${now}`
   }
 
   /** Stores puts in one transaction. After a permanent error, it bisects them until the put at fault fails alone. */

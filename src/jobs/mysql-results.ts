@@ -58,7 +58,7 @@ export class MySQLResults {
       bytes: Number(row!['bytes']) + (ending.result?.length ?? 0) - resultsBytesMax
     }
     const freed = exceeds(excess, nothing) || Number(row!['is_unswept']) === 1
-      ? await this.#remove(session, excess, exceeds(excess, nothing) ? evictionSteps : [sweepJobsMax])
+      ? await this.#free(session, excess)
       : nothing
     const hasResult = ending.result !== undefined && ending.result.length > 0
     const result = hasResult && !exceeds(excess, freed) ? ending.result : null
@@ -67,11 +67,11 @@ export class MySQLResults {
     let { affectedRows: expiring } = await session.run(
       `
       INSERT INTO ${results}
-        (id, topic, unique_id, outcome, result, is_dropped, last_error, bytes, kept_until_ms, expires_ms)
+        (id, topic, unique_id, outcome, result, is_dropped, last_error, bytes, kept_until_ms, expires_ms, released_ms)
       SELECT id, topic, unique_id, '${ending.state}', ?, ?, ${
         ending.state === 'failed' ? 'COALESCE(?, last_error)' : '?'
       },
-        ?, ${now} + keep_ms, ${released === undefined ? `${now} + keep_ms` : 'NULL'}
+        ?, ${now} + keep_ms, ${released === undefined ? `${now} + keep_ms, ${now}` : 'NULL, NULL'}
       FROM ${jobs} FORCE INDEX (PRIMARY) WHERE id IN (?)`,
       [result, Number(isDropped), error, result?.length ?? 0, ids]
     )
@@ -84,7 +84,7 @@ export class MySQLResults {
   /** Removes expired results of any topic, because a topic may have no worker any more. */
   async removeExpired (): Promise<void> {
     await this.#database.transact(async session => {
-      const freed = await this.#remove(session, nothing, [sweepJobsMax])
+      const freed = await this.#free(session, nothing)
       if (freed.results > 0) await this.#count(session, 0, { results: -freed.results, bytes: -freed.bytes })
     })
   }
@@ -92,23 +92,19 @@ export class MySQLResults {
   /** Lets the results of a flow expire. @returns how many had been needed until now */
   async #release (session: Session, ids: readonly number[]): Promise<number> {
     if (ids.length === 0) return 0
-    const sql = `UPDATE ${this.#tables.results} FORCE INDEX (PRIMARY) SET expires_ms = kept_until_ms
-      WHERE id IN (?) AND expires_ms IS NULL`
+    const sql = `UPDATE ${this.#tables.results} FORCE INDEX (PRIMARY)
+      SET expires_ms = kept_until_ms, released_ms = ${now} WHERE id IN (?) AND expires_ms IS NULL`
     return (await session.run(sql, [ids])).affectedRows
   }
 
-  /** Removes the results that have expired, and those that expire next until `excess` is freed. */
-  async #remove (session: Session, excess: Amount, steps: readonly number[]): Promise<Amount> {
+  /** Removes results that have expired, and then the oldest until `excess` is freed. */
+  async #free (session: Session, excess: Amount): Promise<Amount> {
     const { results } = this.#tables
     const freed = { results: 0, bytes: 0 }
-    for (const limit of steps) {
-      const rows = await session.rows(`
-        SELECT id, bytes, expires_ms <= ${now} AS is_expired FROM ${results} FORCE INDEX (by_expiry)
-        WHERE expires_ms ${exceeds(excess, freed) ? 'IS NOT NULL' : `<= ${now}`}
-        ORDER BY expires_ms LIMIT ${limit} FOR UPDATE SKIP LOCKED`)
+    const remove = async (choice: string, isNeeded: () => boolean): Promise<number> => {
       const ids: number[] = []
-      for (const row of rows) {
-        if (Number(row['is_expired']) === 0 && !exceeds(excess, freed)) break
+      for (const row of await session.rows(`SELECT id, bytes FROM ${results} ${choice} FOR UPDATE SKIP LOCKED`)) {
+        if (!isNeeded()) break
         ids.push(Number(row['id']))
         freed.results++
         freed.bytes += Number(row['bytes'])
@@ -116,7 +112,14 @@ export class MySQLResults {
       if (ids.length > 0) {
         await session.run(`DELETE ${results} FROM ${results} FORCE INDEX (PRIMARY) WHERE id IN (?)`, [ids])
       }
-      if (rows.length < limit || !exceeds(excess, freed)) break
+      return ids.length
+    }
+    const expired = `FORCE INDEX (by_expiry) WHERE expires_ms <= ${now} ORDER BY expires_ms LIMIT ${sweepJobsMax}`
+    await remove(expired, () => true)
+    const isOver = (): boolean => exceeds(excess, freed)
+    for (const limit of evictionSteps) {
+      const oldest = `FORCE INDEX (by_age) WHERE released_ms IS NOT NULL ORDER BY released_ms LIMIT ${limit}`
+      if (!isOver() || await remove(oldest, isOver) < limit) break
     }
     return freed
   }

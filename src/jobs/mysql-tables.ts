@@ -200,7 +200,9 @@ export class MySQLTables {
         bytes INT NOT NULL,
         kept_until_ms BIGINT NOT NULL,
         expires_ms BIGINT, -- NULL while the job's flow needs it, and then kept_until_ms
+        released_ms BIGINT, -- since when expires_ms is set
         KEY by_expiry (expires_ms),
+        KEY by_age (released_ms),
         KEY by_unique_id (unique_id, topic)`,
       `${this.totals} (
         slot INT NOT NULL PRIMARY KEY,

@@ -5,6 +5,7 @@
  *   :blocked     sorted set of the jobs that wait for children, by the end of their delay
  *   :pinned      sorted set of the finished jobs that their flow still needs, by expiry
  *   :finished    sorted set of the other finished jobs, by expiry
+ *   :aged        sorted set of the same jobs, by the time since which they can be evicted
  *   :failed      set of the blocked jobs that have a buried descendant
  *   :children    hash from the id of an unfinished job to its children
  *   :totals      hash with the count and the bytes of the finished jobs; of a pinned job, only the result counts
@@ -54,13 +55,19 @@ local function account (at, count, resultBytes)
   end
 end
 
+local function keep (at, id, job, ms)
+  redis.call('ZADD', at.aged, now, id)
+  move(at, id, job, 'finished', ms)
+end
+
 local function evict (at, id, job)
+  redis.call('ZREM', at.aged, id)
   account(at, -1, -job.bytes)
   remove(at, id, job)
 end
 
--- Removes expired results, and then those that expire first until the rest fit. Returns whether they may fit, and
--- whether there is more to remove.
+-- Removes expired results, and then the oldest until the rest fit. Returns whether they may fit, and whether there is
+-- more to remove.
 local function trim (countMax, bytesMax)
   for left = ${sweepJobsMax}, 0, -1 do
     local count, bytes = totals(own)
@@ -68,7 +75,8 @@ local function trim (countMax, bytesMax)
     local first = redis.call('ZRANGE', own.finished, 0, 0, 'WITHSCORES')
     if not first[1] or (fits and tonumber(first[2]) > now) then return fits, false end
     if left == 0 then return true, true end
-    evict(own, first[1], load(own, first[1]))
+    local id = tonumber(first[2]) <= now and first[1] or redis.call('ZRANGE', own.aged, 0, 0)[1]
+    evict(own, id, load(own, id))
   end
 end
 
@@ -79,7 +87,7 @@ local function unpin (at, id, job)
   if parent and not parent.outcome then return end
   local left = redis.call('ZSCORE', at.pinned, id) - now
   account(at, 1, 0)
-  if left > 0 and job.keep > 0 then move(at, id, job, 'finished', left) else evict(at, id, job) end
+  if left > 0 and job.keep > 0 then keep(at, id, job, left) else evict(at, id, job) end
 end
 
 -- Tells the ancestors that a job of this topic was buried (1), or that a job is no longer buried (-1).
@@ -103,7 +111,8 @@ local function finish (at, id, job, outcome, result)
   if result == '' then redis.call('HDEL', at.bodies, id) else redis.call('HSET', at.bodies, id, result) end
   local isInFlow = job.parent or job.open
   account(at, isInFlow and 0 or 1, job.bytes)
-  if not isInFlow then return move(at, id, job, 'finished', job.keep) end
+  if not isInFlow then return keep(at, id, job, job.keep) end
+  if job.unique and job.keep == 0 then redis.call('HDEL', at.unique, job.unique) end
   move(at, id, job, 'pinned', job.keep)
   if job.open then
     local children = childrenOf(at, id)

@@ -91,7 +91,7 @@ local function remove (at, id, job)
   redis.call('ZREM', at[job.state], id)
   redis.call('HDEL', at.jobs, id)
   redis.call('HDEL', at.bodies, id)
-  -- A new job may have taken the unique id of a result that had expired.
+  -- A new job may have taken the unique id of a finished job.
   if job.unique and (not job.keep or redis.call('HGET', at.unique, job.unique) == id) then
     redis.call('HDEL', at.unique, job.unique)
   end

@@ -107,7 +107,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
 
   /** @returns whether more results may have expired than one call removes */
   removeExpired (): boolean {
-    const expired = this.#expiring(this.#jobs.nowMs, sweepJobsMax)
+    const expired = this.#expired(sweepJobsMax)
     for (const { id } of expired) this.#removeFinished(id)
     return expired.length === sweepJobsMax
   }
@@ -149,7 +149,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     const error = outcome.to === 'deleted' ? null : outcome.error ?? null
     const sql = `
       UPDATE {jobs} SET state = ?, rank = ?, wait_ms = ?, token = NULL, progress = NULL, is_result_dropped = ?,
-        last_error = coalesce(?, last_error)
+        last_error = coalesce(?, last_error), unique_id = iif(keep_ms > 0, unique_id, NULL)
       WHERE id = ?`
     this.#file.run(sql, ending, this.#jobs.nowMs + job.keepMs, job.keepMs, Number(isDropped), error, job.id)
     this.#jobs.setBody(job.id, result)
@@ -176,14 +176,15 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   }
 
   evict (): boolean {
-    const [first] = this.#expiring(Number.MAX_SAFE_INTEGER, 1)
+    const oldest = 'SELECT id FROM {jobs} WHERE is_expiring = 1 ORDER BY rank - wait_ms LIMIT 1'
+    const first = this.#expired(1)[0] ?? this.#file.get<Head>(oldest)
     if (first !== undefined) this.#removeFinished(first.id)
     return first !== undefined
   }
 
-  #expiring (untilMs: number, count: number): Head[] {
+  #expired (count: number): Head[] {
     const sql = `SELECT id FROM {jobs} WHERE is_expiring = 1 AND rank <= ? ORDER BY rank ${limit}`
-    return this.#file.all(sql, untilMs, count)
+    return this.#file.all(sql, this.#jobs.nowMs, count)
   }
 
   #removeFinished (id: number): void {

@@ -122,6 +122,7 @@ export function addFeatures (database: Database, { jobs }: Tables): void {
     CREATE INDEX ringmq_jobs_by_key ON ${featuresJobs} (topic, key, rank) WHERE state = 'keyed';
     CREATE INDEX ringmq_jobs_by_parent ON ${featuresJobs} (parent) WHERE parent IS NOT NULL;
     CREATE INDEX ringmq_jobs_by_expiry ON ${featuresJobs} (rank) WHERE is_expiring = 1;
+    CREATE INDEX ringmq_jobs_by_age ON ${featuresJobs} (rank - wait_ms) WHERE is_expiring = 1;
     CREATE TABLE ringmq_finished (count INTEGER NOT NULL, bytes INTEGER NOT NULL) STRICT;
     INSERT INTO ringmq_finished VALUES (0, 0);
 

@@ -43,8 +43,8 @@ export interface StoredStatus {
  *   `children` show it, `finish` and `extend` return false, and it still holds its `uniqueId`.
  * - A finished job is removed `keepMs` after it finished. From that moment its status is `unknown` and its `uniqueId`
  *   is free, even before a sweep has run.
- * - Beyond the storage's budget, the oldest results or those that expire first are removed early. If that frees too
- *   little, the job finishes with `isResultDropped`. A completion never fails for lack of space.
+ * - Beyond the storage's budget, the oldest results are removed early, so that a new one lasts until it is read. If
+ *   that frees too little, the job finishes with `isResultDropped`. A completion never fails for lack of space.
  * - Outside flows, deleting a job without a token removes it at once, even with `keepMs`.
  */
 export interface ResultStorage {
@@ -83,7 +83,7 @@ export interface StoredChild extends StoredStatus {
  *   counts from the put.
  * - A job finishes as done, failed or cancelled. It stays, whatever its `keepMs` and the budget, while its parent or
  *   one of its children is unfinished. After that it is removed once `keepMs` (0 if absent) has passed since it
- *   finished.
+ *   finished. A root without `keepMs` frees its `uniqueId` as it finishes.
  * - With the policy `fail`, a buried job is unfinished, and its ancestors have the status `failed` until it is kicked.
  *   With `run`, burying a job that has a parent finishes it as failed. A root is buried as any other job.
  * - Deleting an unfinished job without a token finishes it as cancelled. This cancels its unfinished children and, with

@@ -114,7 +114,7 @@ for (const name of ['memory', 'SQLite']) {
     t.equal(statuses.filter(({ result }) => result !== undefined).length, 211)
   })
 
-  t.test(`results beyond the budget evict the earliest, but never a child's: ${name}`, async t => {
+  t.test(`results beyond the budget evict the oldest, but never a child's: ${name}`, async t => {
     const storage = await open(t)
     const completeAll = async (): Promise<void> => {
       for (const job of await take(storage, 'a', 9)) await end(storage, job, resultOf('x'.repeat(40_000)))
@@ -122,7 +122,7 @@ for (const name of ['memory', 'SQLite']) {
     const ids = await storage.put([2, 1, 3].map(hours => newJob('a', { keepMs: hours * hourMs })))
     await completeAll()
     const states = await Promise.all(ids.map(async id => (await storage.status(id)).state))
-    t.strictSame(states, ['done', 'unknown', 'done'])
+    t.strictSame(states, ['unknown', 'done', 'done'])
     const root = await storage.putFlow([...[1, 2, 3].map(() => ({ ...newJob('a'), parent: 3 })), newJob('b')], 'fail')
     await completeAll()
     const children = await storage.children(root)

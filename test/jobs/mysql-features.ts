@@ -60,7 +60,7 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
   featureConformance(t, start, ['results', 'flows', 'schedules'])
   sharedFeatures(t, start, ['a', 'b'])
 
-  t.test('over the budget, the results that expire first go, and then new ones are dropped', async t => {
+  t.test('over the budget, the oldest results go, and then new ones are dropped', async t => {
     await start(t)
     const storage = await open(t)
     await database.run(`INSERT INTO ${prefix}_totals VALUES (-1, 0, ${resultsBytesMax - 10})`)
@@ -68,7 +68,7 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     const states = async (): Promise<string[]> =>
       await Promise.all(ids.map(async id => (await storage.status(id)).state))
     for (const job of await take(storage, 'a', 3)) await end(storage, job, resultOf('1234'))
-    t.same(await states(), ['done', 'unknown', 'done'])
+    t.same(await states(), ['unknown', 'done', 'done'])
 
     const root = await storage.putFlow(
       [{ ...newJob('a'), parent: 2 }, { ...newJob('a'), parent: 2 }, newJob('b')],

@@ -117,6 +117,15 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
     t.same([await storage.status(id), await storage.status(root)], [{ state: 'pending' }, { state: 'pending' }])
   })
 
+  t.test('beyond the budget, a new result outlasts older ones that are kept for longer', async t => {
+    await start(t)
+    const storage = await connect(t)
+    await server.call('HSET', 'ringmq:{topic:a}:totals', 'count', String(resultsMax - 2))
+    const ids = await storage.put([2, 1, 3].map(hours => newJob('a', { keepMs: hours * hourMs })))
+    for (const job of await take(storage, 'a', 3)) await end(storage, job, resultOf('x'))
+    t.same(await Promise.all(ids.map(async id => (await storage.status(id)).state)), ['unknown', 'done', 'done'])
+  })
+
   t.test('children that wait for their parent do not count towards the million results', async t => {
     await start(t)
     const storage = await connect(t)

@@ -141,6 +141,19 @@ export function flows (check: Check): void {
     t.strictSame([await storage.counts(), await storage.status(ids.root)], [new Map(), { state: 'cancelled' }])
   })
 
+  check('a cancelled flow without keep can be put again while one of its jobs still runs', async (t, storage) => {
+    const flow = [job('child', { parent: 1 }), job('root', { uniqueId: 'x' })]
+    const first = await storage.putFlow(flow, 'fail')
+    const [child] = await take(storage, 'a')
+    t.equal(await storage.finish(keyOf(first), undefined, deleted), true)
+    const second = await storage.putFlow(flow, 'fail')
+    t.not(second, first)
+    await end(storage, child, deleted)
+    await storage.sweep(['a'])
+    await reaches(storage, first, 'unknown')
+    t.equal(await storage.putFlow(flow, 'fail'), second, 'the new flow keeps the unique id')
+  })
+
   check('deleting a failed root removes its buried child', async (t, storage) => {
     const ids = await putTree(storage, 'fail')
     await end(storage, (await take(storage, 'a'))[0], { to: 'buried' })
