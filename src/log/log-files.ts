@@ -595,9 +595,15 @@ export class LogFiles {
    */
   takeBelow (offset: Offset): Segment[] {
     if (this.#isSwapping) return []
-    const end = Math.min(offset, this.#keptFrom())
+    const keptFrom = this.#keptFrom()
+    // A segment without terms was detached by an earlier run, which failed to delete it. An owner that is still loading
+    // keeps all files, but Raft could not send these batches.
+    const isObsolete = ({ base }: Segment, end: Offset): boolean =>
+      end <= offset && (end <= keptFrom || this.epochs.termAt(base) === undefined)
     let count = 0
-    while (this.segments[count] !== this.writing && this.segments[count + 1]!.base <= end) count++
+    while (this.segments[count] !== this.writing && isObsolete(this.segments[count]!, this.segments[count + 1]!.base)) {
+      count++
+    }
     const taken = this.segments.splice(0, count)
     this.epochs.advanceStart(this.segments[0]!.base)
     return taken

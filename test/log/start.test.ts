@@ -148,6 +148,22 @@ t.test('files below the start that an earlier run did not get to remove are no p
   )
 })
 
+t.test('such files do not return without their terms while the owner has yet to learn what it needs', async t => {
+  const disk = new FaultyDisk({ random: seededRandom(3) })
+  const host = await filled(disk)
+  const epochsBytes = (): number => disk.peek(`${directory}/leader-epochs`).length
+  disk.fault = (operation, path) => operation === 'remove' && path.endsWith('.log') ? 'EIO' : undefined
+  host.log.deleteBefore(14 as Offset, host)
+  await host.waitFor('start-moved')
+  const before = epochsBytes()
+  host.append(batchOf(3, 30), 8)
+  await host.flush()
+  host.log.checkpoint(host)
+  await host.settle(() => epochsBytes() < before)
+  const { log } = await LogHost.open({ directory, disk: disk.kill(), config, keptFrom: () => 0 })
+  t.same([log.firstOffset, log.termAt(log.firstOffset)], [12, 5])
+})
+
 t.test('what is below the start was committed, also when the checkpoint is lost that said so', async t => {
   const disk = new FaultyDisk({ random: seededRandom(5) })
   const host = await filled(disk)
