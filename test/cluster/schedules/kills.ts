@@ -1,6 +1,7 @@
 /**
  * Leaders die while schedules of one second tick, for messages and for jobs, and while deployments set them again: each
- * tick runs once. `--messages 100000` means 1,000 schedules of each kind and 100 kills.
+ * tick runs once. `--messages 100000` means 1,000 schedules of each kind and 100 kills. The schedules have the default
+ * window, so the round fails on a machine that is too busy to keep them within a minute of their ticks.
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { parseAddress } from '../../../src/base/address.ts'
@@ -77,10 +78,10 @@ export async function killAmongSchedules (stage: Stage): Promise<string> {
   }
   const owed = (kind: 0 | 1): Owed[] =>
     created.map(both => ({ name: both[kind].name, firstMs: +both[kind].nextRuns[0]!.at }))
-  const messageCount = await checkMessages(cluster, topic.name, owed(0), endMs)
+  const { count: messageCount, lateMsMax } = await checkMessages(cluster, topic.name, owed(0), endMs)
   const jobCount = await checkJobs(jobs, owed(1), endMs)
   return `${names.length} schedules of each kind through ${kills} kills and ${deployments} deployments: ` +
-    `${messageCount} messages and ${jobCount} jobs, one for each tick`
+    `${messageCount} messages and ${jobCount} jobs, one for each tick; the latest message was ${lateMsMax} ms late`
 }
 
 /** Kills the leaders of the topic and of the job queue in turn, at any phase of the second. */
@@ -116,7 +117,12 @@ async function whileDeploying (deploy: () => Promise<unknown>, work: () => Promi
   return count
 }
 
-async function checkMessages (cluster: Cluster, topic: string, owed: readonly Owed[], endMs: number): Promise<number> {
+async function checkMessages (
+  cluster: Cluster,
+  topic: string,
+  owed: readonly Owed[],
+  endMs: number
+): Promise<{ count: number, lateMsMax: number }> {
   const runs = await runsIn(cluster, topic)
   const byName = Map.groupBy(runs, ({ name }) => name)
   for (const { name, firstMs } of owed) {
@@ -131,7 +137,7 @@ async function checkMessages (cluster: Cluster, topic: string, owed: readonly Ow
     }
     if (startMs + 1000 * own.length <= endMs) throw new Error(`the messages of ${name} end after ${own.length} ticks`)
   }
-  return runs.length
+  return { count: runs.length, lateMsMax: runs.reduce((most, run) => Math.max(most, run.timestampMs - run.tickMs), 0) }
 }
 
 /**
