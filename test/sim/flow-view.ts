@@ -1,4 +1,4 @@
-/** What the rows of the job queue say about flows, by plain rules. */
+/** Reads the state of flows from the rows of the job queue, by plain rules. */
 import { StoredOutcome, StoredPolicy } from '../../src/actors/jobs/job-rows.ts'
 import type { JobOutcome } from '../../src/actors/jobs/messages.ts'
 import { RowState } from '../../src/pending/rows.ts'

@@ -1,4 +1,4 @@
-/** What the clients of schedules, conditions and flows send and are told, as the invariants hear of it. */
+/** The requests and responses of the clients of schedules, conditions and flows, as the invariants see them. */
 import type { Timing } from '../../src/base/timing/timing.ts'
 import type { GroupView } from './group-view.ts'
 
@@ -39,7 +39,7 @@ export interface AttemptEnded {
   readonly verdict: Verdict
 }
 
-/** What a waiter was told of a job that is known to have been stored. */
+/** A waiter's view of a job that is known to have been stored. */
 export interface JobStatusSeen {
   readonly id: number
   readonly state: 'unknown' | 'unfinished' | 'completed' | 'failed' | 'cancelled'

@@ -9,7 +9,7 @@ import type { Shape } from './swarm.ts'
 export interface WorkflowsShape {
   /** Between two requests of a client, about. */
   readonly pauseMs: number
-  /** What it takes to read the bodies of messages and jobs, about. */
+  /** The mean time to read the bodies of messages and jobs. */
   readonly bodiesMs: number
   readonly workers: number
   /** The limits of the tubes. The rate is per second. */

@@ -1,4 +1,4 @@
-/** Draws messages that race each other: short delays and holds, and signals for the newest few own ids. */
+/** Draws messages that race each other: short delays and holds, and signals for the newest few keys. */
 import { conditionHeaders } from '../../../src/base/domain/conditions.ts'
 import type { RecordInput } from '../../../src/record/records.ts'
 import type { Conditional } from '../workflow-observations.ts'
@@ -10,7 +10,7 @@ const hourMs = 3_600_000
 
 export class ConditionalMessages {
   #count = 0
-  /** The own ids so far, and those of held messages alone. */
+  /** The idempotency keys so far, and those of held messages alone. */
   readonly #ids = ['none']
   readonly #heldIds = ['none']
 

@@ -1,5 +1,5 @@
 /**
- * Sends conditional messages, one batch at a time and until it is answered. With a transactional id it sends them in
+ * Sends conditional messages, one batch at a time and with retries. With a transactional id it sends them in
  * transactions of the newer protocol, which it leaves open for a while and then commits or aborts. When a batch or a
  * transaction is rejected, it asks for a new identity, which also aborts the transaction.
  */

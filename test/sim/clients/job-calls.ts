@@ -8,7 +8,7 @@ import type { Ledger } from './ledger.ts'
 import type { Response, SimClient } from './sim-client.ts'
 
 export interface JobCallsOptions {
-  /** What the invariants call the place of these jobs. */
+  /** The name of these jobs' place, for the invariants. */
   readonly name: string
   /** Tokens count from here, so that no two groups of clients in a run have the same one. */
   readonly firstToken: number
@@ -49,7 +49,7 @@ export class JobCalls {
     return ++this.#token
   }
 
-  /** @param done  undefined: nobody knows whether jobs are reserved */
+  /** @param done  gets undefined if it is unknown whether jobs are reserved */
   reserve (client: SimClient, claim: Claim, done: (held: JobHeld[] | undefined) => void): void {
     const { name: place, tell } = this.#options
     const { token } = claim

@@ -1,5 +1,5 @@
 /**
- * What is delivered, cancelled, released and expired equals a sequential reading of the committed log, in which each
+ * Deliveries, cancellations, releases and expiries equal a sequential reading of the committed log, in which each
  * signal acts at its own offset, and aborted transactions never happened. The reading takes the meaning of each
  * message from its producer, and from the log only the order. It runs at the end, when all transactions are decided.
  */
@@ -53,7 +53,7 @@ class Reading {
   readonly #checksTimes: boolean
   readonly #fail: (what: string) => void
   readonly #messages = new Map<number, Message>()
-  /** The last message with each own id. */
+  /** The last message with each idempotency key. */
   readonly #owners = new Map<string, Message>()
   /** By a signal's offset, the message that it has changed. */
   readonly #targets = new Map<number, Message>()
