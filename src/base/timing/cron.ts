@@ -29,16 +29,24 @@ const nicknames: ReadonlyMap<string, string> = new Map([
   ['@hourly', '0 * * * *']
 ])
 
-/** Returns one spelling for expressions that differ only in spaces, case or a nickname. */
+/** Cron knows weekdays and months only by their first three letters. */
+const longNames = new RegExp(
+  '\\b(?:(?:MON|TUES|WEDNES|THURS|FRI|SATUR|SUN)DAY|' +
+    'JANUARY|FEBRUARY|MARCH|APRIL|JUNE|JULY|AUGUST|SEPTEMBER|OCTOBER|NOVEMBER|DECEMBER)\\b',
+  'g'
+)
+
+/** Returns one spelling for expressions that differ only in spaces, case, abbreviations or a nickname. */
 export function normalCron (text: string): string {
   const cron = text.trim().replace(/\s+/g, ' ')
-  return nicknames.get(cron.toLowerCase()) ?? cron.toUpperCase()
+  return nicknames.get(cron.toLowerCase()) ?? cron.toUpperCase().replace(longNames, name => name.slice(0, 3))
 }
 
 /** Returns why a {@link normalCron} expression is invalid, or undefined if it is valid. */
 export function cronProblem (cron: string): string | undefined {
   const fields = cron.split(' ')
   if (cron.startsWith('@')) return `the nicknames are ${[...nicknames.keys()].join(', ')}; use every for an interval`
+  if (/, | ,/.test(cron)) return 'a space begins the next field, so a list is written without spaces, as in 9,17'
   if (fields.length < 5 || fields.length > 6) {
     return `it needs five fields (minute, hour, day, month, weekday), or six with seconds first, not ${fields.length}`
   }

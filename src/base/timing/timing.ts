@@ -78,7 +78,7 @@ export function timingProblem (timing: Timing, zones: ZoneTable = systemZones): 
   const { cron, everyMs, windowMs, missed, overlap } = timing
   if (!missedPolicies.includes(missed)) return 'missed must be once or skip'
   if (!overlapPolicies.includes(overlap)) return 'overlap must be allow or skip'
-  if (!isInterval(windowMs)) return 'the window must be from 1s to 3650d'
+  if (!isInterval(windowMs)) return `the window must be from 1s to 3650d, not ${windowMs} ms`
   if (cron !== '' && everyMs !== 0) return 'a schedule has either cron or every, not both'
   const problem = cron === '' ? intervalProblem(timing) : calendarProblem(timing, zones)
   if (problem !== undefined || !isWindowTooLong(timing)) return problem
@@ -88,7 +88,8 @@ export function timingProblem (timing: Timing, zones: ZoneTable = systemZones): 
 const isInterval = (ms: number): boolean => Number.isInteger(ms) && ms >= intervalMsMin && ms <= intervalMsMax
 
 function intervalProblem ({ timeZone, everyMs, offsetMs }: Timing): string | undefined {
-  if (!isInterval(everyMs)) return 'a schedule needs a cron expression, or an interval from 1s to 3650d'
+  if (everyMs === 0) return 'a schedule needs a cron expression, or an interval from 1s to 3650d'
+  if (!isInterval(everyMs)) return `a schedule needs an interval from 1s to 3650d, not ${everyMs} ms`
   if (timeZone !== '') return 'an interval has no time zone: use cron for a local time of day'
   const isOffset = Number.isInteger(offsetMs) && offsetMs >= 0 && offsetMs < everyMs
   return isOffset ? undefined : 'the offset must be shorter than the interval'

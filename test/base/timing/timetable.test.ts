@@ -30,6 +30,8 @@ t.test('timings as people write them', async t => {
     [{}, /needs a cron expression, or an interval/],
     [{ cron: '@daily', every: '1d' }, /not both/],
     [{ cron: '0 9 * *' }, /five fields .* not 4/],
+    [{ cron: '0 9, 17 * * *' }, /without spaces/],
+    [{ every: 5 }, /not 5 ms/],
     [{ cron: '0 0 9 * * * 2027' }, /not 7/],
     [{ cron: '0 12 * * ? *' }, /have no year/],
     [{ cron: '09:30 * * * *' }, /30 9 \* \* \*/],
@@ -47,6 +49,7 @@ t.test('timings as people write them', async t => {
   ]
   for (const [timing, problem] of invalid) t.match(problemOf(timing), problem)
   t.equal(problemOf({ cron: '* * * * *', window: '1000m' }), undefined)
+  t.equal(timingOf({ cron: '0 9 * March,may Monday-Wednesday' }, 'jobs').cron, '0 9 * MAR,MAY MON-WED')
   const timing = timingOf({ cron: '@hourly' }, 'jobs')
   t.match(timing, { cron: '0 * * * *', timeZone: 'UTC', windowMs: 60_000, missed: 'once', overlap: 'skip' })
   t.strictSame(timingOfRule(ruleOf(timing)), timing)
