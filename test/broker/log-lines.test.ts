@@ -78,7 +78,7 @@ t.test('lost leaders: one line for many, and none without news', async t => {
   for (let partition = 0; partition < 1000; partition++) log.lost(`orders-${partition}`)
   log.writeLost()
   log.writeLost()
-  for (const count of [0, 7, 7, 0, 0]) log.writeLeaderless(count)
+  for (const count of [0, 6, 0, 7, 7, 7, 0, 0]) log.writeLeaderless(count)
   t.match(lines, [
     { count: 1000, partitions: { length: 10 } },
     { count: 7, text: /no leader/ },

@@ -6,7 +6,9 @@ const namesMax = 10
 export class LostLeaders {
   readonly #logger: Logger
   #lost: string[] = []
+  /** The count that was last logged. */
   #leaderless = 0
+  #wereAllLed = true
 
   constructor (logger: Logger) {
     this.#logger = logger
@@ -28,9 +30,14 @@ export class LostLeaders {
     this.#lost = []
   }
 
-  /** Logs how many partitions of this broker have no leader, if that has changed since the last call. */
+  /**
+   * Logs how many partitions of this broker have no leader, if that has changed. The first warning takes two calls in a
+   * row, because a single one may fall into the election of a new partition.
+   */
   writeLeaderless (count: number): void {
-    if (count === this.#leaderless) return
+    const wereAllLed = this.#wereAllLed
+    this.#wereAllLed = count === 0
+    if (wereAllLed || count === this.#leaderless) return
     if (count > 0) this.#logger.warn({ count }, 'partitions of this broker have no leader')
     else this.#logger.info({}, 'all partitions of this broker have a leader')
     this.#leaderless = count
