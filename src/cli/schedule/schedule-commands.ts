@@ -1,6 +1,12 @@
 /** Implements `schedule set`, `list` and `delete`, for topics and for tubes. */
 import { jobsTopic } from '../../base/domain/internal-topics.ts'
-import { missedPolicies, overlapPolicies, type Timing } from '../../base/timing/timing.ts'
+import {
+  missedPolicies,
+  overlapPolicies,
+  scheduleNameProblem,
+  type Timing,
+  timingProblem
+} from '../../base/timing/timing.ts'
 import { Admission } from '../../client/admission.ts'
 import { TopicRouter } from '../../client/cluster/topic-router.ts'
 import { isDenial } from '../../client/errors/broker-error.ts'
@@ -43,13 +49,18 @@ const ofTopics = ({ cluster }: Session): MessageSchedules =>
 export async function setSchedule (session: Session, flags: ScheduleFlags, [name]: readonly string[]): Promise<void> {
   const place = requirePlace(session, flags)
   const timing = parseTiming(flags, 'tube' in place ? 'jobs' : 'messages')
+  const problem = scheduleNameProblem(name!) ?? timingProblem(timing)
+  if (problem !== undefined) throw usage(problem)
   const { message: value = '', key, header = [] } = flags
   const { cluster } = session
   let schedule: AnySchedule
   if ('tube' in place) {
     const job = { ...parseJobShape(place.tube, flags), body: Buffer.from(value) }
     await cluster.brokers()
-    schedule = await new JobClient(cluster).schedules.set(name!, job, timing)
+    const { schedules } = new JobClient(cluster)
+    const oldTube = await schedules.tubeOf(name!) ?? place.tube
+    schedule = await schedules.set(name!, job, timing)
+    if (oldTube !== place.tube) printNote(`moved ${name} from tube ${oldTube}: a name is unique across all tubes`)
   } else {
     const message = { ...place, value, key, headers: Object.fromEntries(header.map(parseHeader)) }
     await cluster.brokers()
@@ -113,7 +124,6 @@ function requirePlace (session: Session, flags: ScheduleFlags): Place {
 
 const placeText = (place: Place): string => 'tube' in place ? `tube ${place.tube}` : `topic ${place.topic}`
 
-/** The broker checks the rest, as its time zones are the ones that count. */
 function parseTiming (flags: ScheduleFlags, kind: 'messages' | 'jobs'): Timing {
   const { cron, timeZone, every, everyOffset, window, missed, overlap } = flags
   if ((cron === undefined) === (every === undefined)) {

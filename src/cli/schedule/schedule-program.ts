@@ -13,7 +13,7 @@ export function addScheduleCommands (program: Command): void {
 
   add('set <name>', 'create or replace a schedule; prints its next runs', [
     "set report --topic reports --cron '0 9 * * MON-FRI' --time-zone Europe/Berlin --message go",
-    'set sweep --tube cleanup --every 5m --message go'
+    `set sweep --tube cleanup --every 5m --message '{"days":30}'`
   ], commands => commands.setSchedule)
     .option('--topic <name>', 'send a message to this topic at each tick')
     .option('--tube <name>', 'put a job into this tube at each tick')
@@ -31,7 +31,11 @@ export function addScheduleCommands (program: Command): void {
     .option('--priority <n>', 'for a tube: the job with the smallest number goes first (default: 1024)')
     .option('--ttr <duration>', 'for a tube: how long a worker may hold the job (default: 60s)')
     .option('--keep <duration>', 'for a tube: keep each job with its result for this long, up to 7d')
-    .addHelpText('after', '\nSetting the same timing again loses and repeats no run.')
+    .addHelpText(
+      'after',
+      '\nSetting the same timing again loses and repeats no run. ' +
+        'All tubes share their names of schedules, so setting a name with another --tube moves its schedule.'
+    )
   add(
     'list',
     'list schedules with their next and last runs',

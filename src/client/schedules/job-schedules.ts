@@ -59,6 +59,17 @@ export class JobSchedules {
     return rows.map(describe)
   }
 
+  /** Returns the tube of a schedule, or undefined if the client may read none with this name. */
+  async tubeOf (name: string): Promise<string | undefined> {
+    // A prefix sorts shortly before the name, so one page is nearly always enough.
+    for (let after = [...name].slice(0, -1).join('');;) {
+      const { schedules, hasMore } = await this.#request(scheduleList, 'Read', { after, tube: '' })
+      const row = schedules.find(row => row.name >= name)
+      if (row !== undefined || !hasMore) return row?.name === name ? row.tube : undefined
+      after = schedules.at(-1)!.name
+    }
+  }
+
   async #request<A extends ScheduleApi> (
     api: A,
     right: string,

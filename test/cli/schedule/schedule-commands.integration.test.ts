@@ -38,9 +38,16 @@ t.test('an operator sets, watches and deletes schedules', async t => {
       [['--tube', 'a'], 2, /either --cron .* or --every/],
       [['--topic', 'reports', '--every', '1m', '--ttr', '1m'], 2, /--ttr needs --tube/],
       [['--tube', 'a', '--every', '5'], 2, /--every: "5" is not allowed/],
-      [['--tube', 'a', '--cron', '0 9 * *'], 7, /needs five fields/]
+      [['--tube', 'a', '--cron', '0 9 * *'], 2, /needs five fields/],
+      [['--topic', 'reports', '--cron', '@daily', '--time-zone', 'Europe/Berln'], 2, /mean Europe\/Berlin/]
     ] as const
   ) t.match(await run('set', 'bad', ...args), { code, stderr })
+
+  const setSweep = async (tube: string): Promise<string> =>
+    (await run('set', 'sweep', '--tube', tube, '--every', '1h')).stderr
+  t.equal(await setSweep('cleanup'), '')
+  t.match(await setSweep('other'), /^moved sweep from tube cleanup/)
+  t.match(await setSweep('cleanup'), /^moved sweep from tube other/)
 
   t.match(await run('delete', 'sweep', '--tube', 'other'), { code: 4, stderr: /tube other has no schedule sweep/ })
   t.match(await run('delete', 'sweep', '--tube', 'cleanup'), { code: 0 })
