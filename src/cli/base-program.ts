@@ -2,6 +2,7 @@
 import { Command, CommanderError } from 'commander'
 import { isClientFile } from '../base/config/config-file.ts'
 import { settingFlag, settingNames } from '../base/config/config.ts'
+import { printable } from '../base/text/printable.ts'
 import { type FileKind, type KnownFlags, normalizeArguments } from './arguments.ts'
 import { addBrokerFlags, runBroker } from './broker/broker-command.ts'
 import { clientConfig, readConfigFile } from './client-session.ts'
@@ -16,7 +17,7 @@ export function brokerProgram (): Command {
     .description("RingMQ: a message broker that speaks Kafka's protocol, and its client")
     .version(version)
     .exitOverride()
-    .showHelpAfterError('(use --help for usage)')
+    .configureOutput({ outputError: (text, write) => write(`ringmq: ${usageLine(text)}\n`) })
     .addHelpText(
       'after',
       examples(
@@ -42,6 +43,10 @@ export function brokerProgram (): Command {
     .action((flags: Record<string, unknown>) => runBroker(flags))
   return program
 }
+
+/** Commander puts its suggestion on a second line, but every failure is reported in one. */
+const usageLine = (text: string): string =>
+  `${printable(text.trim().replace(/^error: /, '').replaceAll('\n', ' '))}; use --help for usage`
 
 function knownFlags (program: Command): KnownFlags {
   const all = program.commands.flatMap(command => [command, ...command.commands])

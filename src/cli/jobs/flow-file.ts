@@ -34,7 +34,10 @@ function readJob (node: unknown, path: string): FlowNode {
   const flags: Record<string, string> = {}
   for (const [name, value] of Object.entries(options)) {
     if (name === 'onChildFailure') throw errorOf(`${path}${name}: only the root sets the policy of a flow`)
-    if (!fields.includes(name)) throw errorOf(`${path}${name} is not a field of a job${suggestion(name, fields)}`)
+    if (!fields.includes(name)) {
+      const advice = suggestion(name, fields) || `; the fields are ${fields.join(', ')}`
+      throw errorOf(`${path}${name} is not a field of a job${advice}`)
+    }
     if (typeof value !== 'string' && typeof value !== 'number') {
       throw errorOf(`${path}${name} must be a text or a number`)
     }

@@ -5,6 +5,7 @@ import { suggestion } from '../../base/text/nearest.ts'
 import { JobClient, type JobState, type SeenJob, type TubeCounts } from '../../client/jobs/job-client.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
+import { buriedAdvice, buriedAdviceForTube } from './buried-descendant.ts'
 import {
   checkTubes,
   isJobId,
@@ -117,7 +118,11 @@ export async function kickJobs (session: Session, flags: JobsFlags, names: reado
   for (const name of names) {
     // Limit the kick to buried jobs. If none is buried, the broker kicks delayed jobs, as beanstalkd does, and they
     // would run too early.
-    const { buried } = await findTube(client, config, name)
+    const { buried, failed } = await findTubeToKick(client, config, name)
+    if (buried === 0 && failed > 0) {
+      const advice = await buriedAdviceForTube(client, name, config)
+      printNote(`the failed jobs of tube ${name} wait for buried descendants${advice}`)
+    }
     const limit = config.count < 0 ? buried : Math.min(buried, config.count)
     kicked.push({ tube: name, kicked: limit === 0 ? 0 : await client.kick(name, limit) })
   }
@@ -133,6 +138,14 @@ export async function kickJobs (session: Session, flags: JobsFlags, names: reado
   }
 }
 
+async function findTubeToKick (client: JobClient, target: TargetFlags, name: string): Promise<TubeCounts> {
+  if (isJobId(name) && (await client.tubes(name)).length === 0) {
+    const kick = commandLine(`jobs kick --id ${name}`, target)
+    throw new CliError(`there is no tube ${name}; kick the job with this id with: ${kick}`, exitCode.notFound)
+  }
+  return await findTube(client, target, name)
+}
+
 /** The new state that each command requests, and its past participle for messages. */
 const outcomes = {
   delete: { to: 'deleted', past: 'deleted' },
@@ -144,7 +157,7 @@ const outcomes = {
 
 /** @throws CliError  some jobs are in the wrong state, or do not exist */
 export async function finishJobs (
-  { cluster }: Session,
+  { cluster, config }: Session,
   flags: JobsFlags,
   command: keyof typeof outcomes,
   names: readonly string[]
@@ -176,7 +189,7 @@ export async function finishJobs (
     left.slice(0, reasonsMax).map(async id => {
       const job = await client.find(id)
       if (job !== undefined) await client.checkRight({ token, to }, job.tube)
-      return whyUnchanged(id, job, token)
+      return whyUnchanged(id, job, token) + (job?.state === 'failed' ? await buriedAdvice(client, id, config) : '')
     })
   )
   throw new CliError(

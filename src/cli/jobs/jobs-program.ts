@@ -20,15 +20,18 @@ export function addJobsCommands (program: Command): void {
     'put <tube> [body]',
     'put a job: a text, the lines of a file, or the lines of stdin; prints its id',
     [
-      "put emails 'welcome anna' --delay 5m",
+      `put emails '{"to":"anna"}' --delay 5m`,
       'put photos --file photos.txt --ttr 10m',
       'put reports --whole < report.json',
-      'put exports invoices --key anna --keep 1h'
+      `put exports '{"year":2026}' --key anna --keep 1h`
     ],
     async (session, flags, [tube, body]) =>
       await (await import('./jobs-put-command.ts')).putJobs(session, flags, tube!, body)
   )
-    .option('--file <file>', 'put each line of a file as a job, without its \\n')
+    .option(
+      '--file <file>',
+      'put each line of a file as a job, without its line ending; empty lines at the end are ignored'
+    )
     .option('--whole', 'the whole file or stdin is one job, byte for byte')
     .option('--priority <n>', 'the job with the smallest number goes first (default: 1024)')
     .option('--delay <duration>', 'delay before the job is ready, such as 90s, 30m or P1D')
@@ -36,6 +39,7 @@ export function addJobsCommands (program: Command): void {
     .option('--own-id <id>', 'idempotency key: no second job is put while the tube has a job with this key')
     .option('--key <key>', 'tenant of the job: workers are shared fairly among the keys of a tube')
     .option('--keep <duration>', 'keep the job with its result for this long after it is done, up to 7d')
+    .addHelpText('after', '\nBy default, a Task of the job library expects bodies and results to be JSON.')
   add(
     'put-flow [file]',
     'put a tree of jobs from a JSON file or stdin, whose parents wait for their children; prints the root id',
@@ -45,9 +49,11 @@ export function addJobsCommands (program: Command): void {
     .addHelpText(
       'after',
       '\nA flow looks like this:\n' +
-        '  {"tube": "zip", "body": "album 7", "keep": "1h", "children": [{"tube": "resize", "body": "cat.png"}]}\n' +
-        'Each job may have priority, delay, ttr, key and keep, as the flags of put. A body that is not a string is ' +
-        'stored as JSON. The root may have ownId, and "onChildFailure": "run" to let parents ignore buried children.'
+        '  {"tube": "zip", "body": {"album": 7}, "keep": "1h",\n' +
+        '   "children": [{"tube": "resize", "body": {"file": "cat.png"}}]}\n' +
+        'Each job may have priority, delay, ttr, key and keep, as the flags of put. A body that is a string is ' +
+        'stored without its quotes, and any other as JSON. The root may have ownId, and "onChildFailure": "run" to ' +
+        'let parents ignore buried children.'
     )
   add(
     'wait <ids...>',
@@ -58,7 +64,8 @@ export function addJobsCommands (program: Command): void {
     .option('--wait-timeout <duration>', 'longest wait; 0: do not wait (default: no limit)')
     .addHelpText(
       'after',
-      '\nOnly a job that was put with --keep has a result. The command fails unless all jobs are done.'
+      '\nOnly a job that was put with --keep has a result. The command fails unless all jobs are done. ' +
+        'Once it has reached the brokers, it waits through their outages.'
     )
   add(
     'reserve <tubes...>',
@@ -112,7 +119,7 @@ export function addJobsCommands (program: Command): void {
     add(
       'delete <ids...>',
       'delete jobs',
-      ['delete 17 18', 'delete 17 --token 3141592653589793 --result sent'],
+      ['delete 17 18', `delete 17 --token 3141592653589793 --result '{"sent":true}'`],
       async (session, flags, ids) => await (await commands()).finishJobs(session, flags, 'delete', ids)
     )
   )

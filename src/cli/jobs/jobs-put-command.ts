@@ -8,18 +8,14 @@ import { RingMQError } from '../../client/errors/error.ts'
 import { JobClient } from '../../client/jobs/job-client.ts'
 import { placeOf, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode } from '../failure.ts'
-import { noteEncoding, openFile, readBytes } from '../terminal/input.ts'
+import { openFile, readBytes } from '../terminal/input.ts'
 import { parseFlow } from './flow-file.ts'
 import { type JobsFlags, parseJobShape } from './job-arguments.ts'
-import { LineSplitter } from '../terminal/lines.ts'
+import { bodyBytesMax, jobLines } from './job-lines.ts'
 import { printNote } from '../terminal/output.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
 
-/** The maximum number of jobs per request. Each request is stored atomically. */
-const batchJobsMax = 1000
-/** The upper bound of `jobs_max_bytes`: no broker accepts a larger job. */
-const bodyBytesMax = 16 * 2 ** 20
 /** A flow's file is larger than its bodies, because of the JSON around them. */
 const flowFileBytesMax = 64 * 2 ** 20
 
@@ -50,7 +46,7 @@ export async function putJobs (
       ? [[Buffer.from(text)]]
       : whole
       ? [[await wholeOf(inputOf(path, whole, stop.signal), bodyBytesMax)]]
-      : linesOf(inputOf(path, whole, stop.signal))
+      : jobLines(inputOf(path, whole, stop.signal), path !== undefined)
     for await (const batch of bodies) {
       open = batch.length
       const put = await client.put(batch.map(body => ({ ...shape, body })))
@@ -102,26 +98,4 @@ async function wholeOf (input: AsyncIterable<Buffer>, bytesMax: number): Promise
     if (bytes > bytesMax) throw new RangeError(`the input is longer than ${bytesMax} bytes`)
   }
   return Buffer.concat(chunks, bytes)
-}
-
-/**
- * Yields the lines in batches. Each chunk's lines are sent before the next chunk is read, because a user may be typing.
- */
-async function* linesOf (input: AsyncIterable<Buffer>): AsyncGenerator<Buffer[]> {
-  const splitter = new LineSplitter(bodyBytesMax)
-  let isFirst = true
-  for await (const chunk of input) {
-    if (isFirst) noteEncoding(chunk)
-    isFirst = false
-    let batch: Buffer[] = []
-    for (const line of splitter.lines(chunk)) {
-      batch.push(line)
-      if (batch.length < batchJobsMax) continue
-      yield batch
-      batch = []
-    }
-    if (batch.length > 0) yield batch
-  }
-  const last = splitter.last()
-  if (last !== undefined) yield [last]
 }

@@ -1,5 +1,6 @@
 /** `jobs wait` waits until jobs have ended, and prints their results. */
 import { setMaxListeners } from 'node:events'
+import { isRetriable, retrying } from '../../client/deadlines.ts'
 import { JobClient } from '../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
 import { startTimer } from '../../client/timers.ts'
@@ -7,6 +8,7 @@ import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { printJson, printNote } from '../terminal/output.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
+import { buriedAdvice } from './buried-descendant.ts'
 import { type JobsFlags, parseJobIds, parseJobSpan } from './job-arguments.ts'
 import { bodyAsText, statusAsJson } from './jobs-view.ts'
 
@@ -22,7 +24,11 @@ const exitCodes = {
 } as const
 
 /** @throws CliError  a job is not done; the first such job gives the exit code */
-export async function waitForJobs ({ cluster }: Session, flags: JobsFlags, names: readonly string[]): Promise<void> {
+export async function waitForJobs (
+  { cluster, config }: Session,
+  flags: JobsFlags,
+  names: readonly string[]
+): Promise<void> {
   const ids = parseJobIds(names)
   const waitMs = flags.waitTimeout === undefined ? Infinity : parseJobSpan('--wait-timeout', flags.waitTimeout)
   const client = new JobClient(cluster)
@@ -41,7 +47,9 @@ export async function waitForJobs ({ cluster }: Session, flags: JobsFlags, names
   }
   const left = jobs.filter(({ verdict }) => verdict !== 'done')
   if (left.length === 0) return
-  const reasons = left.slice(0, reasonsMax).map(whyNotDone).join('; ')
+  const explain = async (job: JobStatus): Promise<string> =>
+    whyNotDone(job, cluster.isSecured) + (job.state === 'failed' ? await buriedAdvice(client, job.id, config) : '')
+  const reasons = (await Promise.all(left.slice(0, reasonsMax).map(explain))).join('; ')
   throw new CliError(left.length > reasonsMax ? `${reasons}; …` : reasons, exitCodes[left[0]!.verdict])
 }
 
@@ -51,13 +59,22 @@ async function settle (
   ids: readonly number[],
   waitMs: number
 ): Promise<Array<JobStatus | undefined>> {
+  // A wrong address must fail, whereas a later outage is waited out.
+  await client.reach()
+  let isNoted = false
+  const canRetry = (error: unknown): boolean => {
+    if (!isRetriable(error)) return false
+    if (!isNoted) printNote('the job queue does not respond; still waiting')
+    isNoted = true
+    return true
+  }
   const stop = new StopSignal()
   const timeout = new AbortController()
   const cancel = startTimer(waitMs, () => timeout.abort())
   const signal = AbortSignal.any([stop.signal, timeout.signal])
   setMaxListeners(0, signal)
   try {
-    const settled = await Promise.all(ids.map(id => client.wait(id, signal)))
+    const settled = await Promise.all(ids.map(id => retrying(Infinity, () => client.wait(id, signal), canRetry)))
     if (stop.code !== undefined) throw new CliError('stopped', stop.code)
     return settled
   } finally {
@@ -66,11 +83,12 @@ async function settle (
   }
 }
 
-function whyNotDone ({ id, state, verdict, progress, lastError }: JobStatus): string {
+function whyNotDone ({ id, state, verdict, progress, lastError }: JobStatus, isSecured: boolean): string {
   const cause = lastError === undefined ? '' : ` (${lastError})`
   switch (verdict) {
     case 'unknown':
-      return `there is no job ${id}: it never existed, was put without --keep, or its result has expired`
+      return `there is no job ${id}: it never existed, was deleted, ended without --keep, or its result has expired` +
+        (isSecured ? '; or this client may not read its tube' : '')
     case 'cancelled':
       return `job ${id} was cancelled`
     case 'failed':

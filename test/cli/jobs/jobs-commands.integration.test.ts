@@ -1,6 +1,7 @@
 /** Tests the jobs commands against a running broker. */
 import t from 'tap'
-import { openBroker } from '../../broker/kit.ts'
+import { openBroker, temporaryFolder } from '../../broker/kit.ts'
+import { until } from '../../until.ts'
 import { type Output, runHere } from '../in-process.ts'
 import { ringmq, type Run, startRingmq } from '../kit.ts'
 
@@ -63,6 +64,7 @@ t.test('jobs are buried, kicked and deleted by their ids', async t => {
     code: 0,
     stdout: '1 buried job of tube repairs is ready again\n'
   })
+  t.match(await run('kick', b), { code: 4, stderr: new RegExp(`jobs kick --id ${b} `) })
   t.match(await run('kick', '--id', b), { code: 0, stdout: `job ${b} was kicked\n` })
   t.match(await run('kick', '--id', b), {
     code: 7,
@@ -123,6 +125,12 @@ t.test('each line of stdin or of a file is a job, or all of it', async t => {
   const id = (await start(['put', 'bytes', '--whole'], { input: bytes })).stdout.toString().trim()
   t.equal(JSON.parse((await run('peek', id, '--json')).stdout).bodyBase64, bytes.toString('base64'))
   t.match((await run('peek', id)).stdout, /\n {2}\(no text; see it with --json\)\n$/)
+})
+
+t.test('a file from a Windows editor gives the same jobs', async t => {
+  const folder = t.testdir({ 'notepad.txt': '\uFEFFa\r\n\r\nb\rc\r\n\r\n' })
+  t.match(await run('put', 'notepad', '--file', `${folder}/notepad.txt`), { code: 0, stderr: /^$/ })
+  t.equal((await run('reserve', 'notepad', '--count', '10', '--wait-timeout', '0')).stdout, 'a\n\nb\rc\n')
 })
 
 t.test('a job with an own id is put once', async t => {
@@ -226,6 +234,11 @@ t.test('wrong words are explained', async t => {
   for (const args of [['put'], ['reserve'], ['peek'], ['kick'], ['delete'], ['pause', 'x']]) {
     t.equal((await run(...args)).code, 2, args.join(' '))
   }
+  const written = t.capture(process.stderr, 'write')
+  await run('stats', '--jsno')
+  t.same(written().map(({ args }) => args[0]), [
+    "ringmq: unknown option '--jsno' (Did you mean --json?); use --help for usage\n"
+  ])
 })
 
 t.test('text of users stays text', async t => {
@@ -241,6 +254,7 @@ t.test('a script puts a flow, works on it and waits for its result', async t => 
   const folder = t.testdir({
     'windows.json': Buffer.from(`\uFEFF${flow}\r\n`, 'utf16le'),
     'misspelt.json': JSON.stringify({ tube: 'unput', children: [{ tube: 'unput', prority: 1 }] }),
+    'topic.json': JSON.stringify({ topic: 'unput' }),
     'long.json': JSON.stringify({ tube: 'unput', children: [{ tube: 'unput', keep: '8d' }] })
   })
   t.match(await run('put-flow', `${folder}/misspelt.json`), {
@@ -248,6 +262,7 @@ t.test('a script puts a flow, works on it and waits for its result', async t => 
     stderr: /children\[0\]\.prority .* mean priority/
   })
   t.match(await run('put-flow', `${folder}/long.json`), { code: 2, stderr: /children\[0\]\.keep: "8d" .* to 7d/ })
+  t.match(await run('put-flow', `${folder}/topic.json`), { code: 2, stderr: /the fields are tube, body/ })
   t.match(await run('stats', 'unput'), { code: 4 })
   const id = (await run('put-flow', `${folder}/windows.json`)).stdout.trim()
   t.match((await run('stats', 'zip')).stdout, /│ buried │ blocked │ waiting │/)
@@ -272,7 +287,41 @@ t.test('a script puts a flow, works on it and waits for its result', async t => 
   t.same(await run('wait', id), { code: 0, stdout: 'album.zip\n', stderr: '' })
   t.match(JSON.parse((await run('peek', id, '--json')).stdout), { state: 'done', result: 'album.zip' })
   t.match(await run('delete', id), { code: 7, stderr: /has already completed/ })
-  t.match(await run('wait', id, '99999'), { code: 4, stdout: 'album.zip\n\n', stderr: /no job 99999: .* --keep/ })
+  t.match(await run('wait', id, '99999'), {
+    code: 4,
+    stdout: 'album.zip\n\n',
+    stderr: /no job 99999: .* deleted, .* --keep/
+  })
+})
+
+t.test('a failed flow points to its buried job', async t => {
+  const flow = { tube: 'top', children: [{ tube: 'middle' }, { tube: 'middle', children: [{ tube: 'leaf' }] }] }
+  const id = (await run('put-flow', `${t.testdir({ 'flow.json': JSON.stringify(flow) })}/flow.json`)).stdout.trim()
+  const leaf = JSON.parse((await run('reserve', 'leaf', '--then', 'bury', '--json')).stdout).id
+  const stderr = new RegExp(`job ${leaf} of tube leaf is buried, .*jobs kick --id ${leaf} `)
+  t.match(await run('wait', id), { code: 7, stderr })
+  t.match(await run('kick', '--id', id), { code: 7, stderr })
+  t.match(await run('kick', 'top'), { code: 0, stderr })
+})
+
+t.test('a wait outlasts an outage, but does not begin without a broker', async t => {
+  const dataDir = await temporaryFolder(t)
+  const first = await openBroker(t, { dataDir })
+  const { address, port } = first
+  const runThere = async (...args: string[]): Promise<Output> =>
+    await runHere(t, ['jobs', ...args, '--broker', address])
+  const id = (await runThere('put', 'slow', 'x', '--keep', '1h')).stdout.trim()
+  const waiting = startRingmq(['jobs', 'wait', id, '--timeout', '3s', '--broker', address])
+  t.teardown(async () => await waiting.end('SIGTERM'))
+  const metrics = async (): Promise<string> => await (await fetch(`http://${address}/metrics`)).text()
+  await until(async () => /jobWait"[^\n]* [1-9]/i.test(await metrics()), 'the command waits')
+  await first.close()
+  t.match(await runThere('wait', id, '--timeout', '1s'), { code: 5 })
+  await until(() => waiting.stderr() !== '', 'the requests of the command have timed out')
+  t.match(waiting.stderr(), /still waiting/)
+  await openBroker(t, { dataDir, port })
+  await runThere('reserve', 'slow', '--result', 'late')
+  await waiting.until(/late/)
 })
 
 t.test('limits are changed one by one, and stats names the one that holds jobs back', async t => {

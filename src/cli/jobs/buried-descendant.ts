@@ -1,0 +1,27 @@
+/** Points from a failed job of a flow to the buried job that holds it up, which is often in another tube. */
+import { isDenial } from '../../client/errors/broker-error.ts'
+import type { JobClient } from '../../client/jobs/job-client.ts'
+import { commandLine, type TargetFlags } from '../command-line.ts'
+
+/** Returns the end of a sentence about a failed job, or '' if the client sees no buried descendant. */
+export async function buriedAdvice (client: JobClient, id: number, target: TargetFlags): Promise<string> {
+  const [children = []] = await client.children([id])
+  const buried = children.find(({ state }) => state === 'buried')
+  if (buried !== undefined) {
+    const kick = commandLine(`jobs kick --id ${buried.id}`, target)
+    return `; job ${buried.id} of tube ${buried.tube} is buried, and runs again with: ${kick}`
+  }
+  const failed = children.find(({ state }) => state === 'failed')
+  return failed === undefined ? '' : await buriedAdvice(client, failed.id, target)
+}
+
+/** Returns {@link buriedAdvice} for the first failed job of a tube. A client may kick jobs that it may not read. */
+export async function buriedAdviceForTube (client: JobClient, tube: string, target: TargetFlags): Promise<string> {
+  try {
+    const [job] = await client.first(tube, 'failed', 1)
+    return job === undefined ? '' : await buriedAdvice(client, job.id, target)
+  } catch (error) {
+    if (isDenial(error)) return ''
+    throw error
+  }
+}
