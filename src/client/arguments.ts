@@ -115,12 +115,20 @@ export function requireObject (name: string, value: unknown, example: string): v
   if (typeof value !== 'object' || value === null) throw invalidArgument(name, value, `an object such as ${example}`)
 }
 
-/** Returns an error for the first unknown option, if any. A misspelt option would otherwise be silently ignored. */
-export function optionsProblem (options: object | undefined, names: readonly string[]): RingMQError | undefined {
+/**
+ * Returns an error for the first unknown option, if any. A misspelt option would otherwise be silently ignored.
+ * @param advice  for the options of other libraries, what to use here. With it, an error without a hint lists `names`.
+ */
+export function optionsProblem (
+  options: object | undefined,
+  names: readonly string[],
+  advice?: ReadonlyMap<string, string>
+): RingMQError | undefined {
   for (const name in options) {
-    if (!names.includes(name)) {
-      return new RingMQError('INVALID_ARGUMENT', `there is no option ${name}${suggestion(name, names)}`)
-    }
+    if (names.includes(name)) continue
+    const hint = advice?.has(name) === true ? `; ${advice.get(name)}` : suggestion(name, names)
+    const list = hint === '' && advice !== undefined ? `; the options are ${names.join(', ')}` : ''
+    return new RingMQError('INVALID_ARGUMENT', `there is no option ${name}${hint}${list}`)
   }
   return undefined
 }

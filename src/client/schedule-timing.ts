@@ -33,6 +33,7 @@ export interface JobScheduleTiming extends ScheduleTiming {
 }
 
 const names = ['cron', 'timeZone', 'every', 'offset', 'window', 'missed']
+const advice = new Map([['pattern', 'use cron'], ['tz', 'use timeZone']])
 
 /**
  * Checks the types and fills in the defaults. `timingProblem` judges the result, wherever the schedule is stored.
@@ -40,7 +41,7 @@ const names = ['cron', 'timeZone', 'every', 'offset', 'window', 'missed']
  */
 export function timingOf (options: JobScheduleTiming, kind: 'messages' | 'jobs'): Timing {
   requireObject('timing', options, "{ cron: '0 9 * * *', timeZone: 'Europe/Berlin' } or { every: '5m' }")
-  const problem = optionsProblem(options, kind === 'jobs' ? [...names, 'overlap'] : names)
+  const problem = optionsProblem(options, kind === 'jobs' ? [...names, 'overlap'] : names, advice)
   if (problem !== undefined) throw problem
   const { cron = '', timeZone = cron === '' ? '' : 'UTC', missed = 'once' } = options
   const { overlap = kind === 'jobs' ? 'skip' : 'allow' } = options

@@ -3,7 +3,7 @@
  */
 import { jobBounds } from '../base/domain/job-bounds.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem, sizeBytes } from '../client/arguments.ts'
-import { invalidArgument } from '../client/errors/error.ts'
+import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { warnOnce } from '../client/warnings.ts'
 import type { NewJob } from './storage.ts'
 
@@ -54,15 +54,24 @@ const durationMsMax = 3650 * 86_400_000
 const topicLengthMax = 200
 const bodyBytesMax = 16 * 1024 ** 2
 const uniqueIdBytesMax = 255
+/** For the options of BullMQ and of the command line. */
+const advice = new Map([
+  ['jobId', 'the idempotency key of a job is its uniqueId'],
+  ['ownId', 'the idempotency key of a job is its uniqueId'],
+  ['tube', 'the library calls a tube a topic'],
+  ['attempts', 'a Task takes retries, and setLimits takes attemptsMax'],
+  ['removeOnComplete', 'a completed job is removed unless it was put with keep'],
+  ['limiter', 'setLimits takes rate and per'],
+  ['max', 'setLimits takes rate and per'],
+  ['duration', 'setLimits takes rate and per']
+])
 
 export function newJob ({ topic, body, priority, delay, ttr, uniqueId, key, keep }: JobToPut): NewJob {
   const bytes = bufferOf('body', body)
   if (bytes.length > bodyBytesMax) {
     throw invalidArgument('body', `${bytes.length} bytes`, `at most ${bodyBytesMax} bytes`)
   }
-  if (typeof ttr === 'number' && ttr >= 1 && ttr < 1000) {
-    warnOnce(`ttr: ${ttr} means milliseconds; write '${ttr}s' for seconds, or '${ttr}ms' if that is meant`, 'bare ttr')
-  }
+  warnIfSeconds('ttr', ttr)
   const job = {
     topic: checkedTopic(topic),
     body: bytes,
@@ -83,7 +92,9 @@ export function bufferOf (name: string, content: unknown): Buffer {
 
 function checkedKeep (keep: Duration = 0): number | undefined {
   const ms = durationMs(keep)
-  if (ms === undefined || ms > jobBounds.keepMsMax) throw invalidArgument('keep', keep, `${allowedDuration}, up to 7d`)
+  if (ms === undefined || ms > jobBounds.keepMsMax) throw invalidDuration('keep', keep, 'up to 7d')
+  // Results are kept for long, so seconds also show as 3600 or 86400.
+  if (ms % 1000 !== 0) warnIfSeconds('keep', keep, Infinity)
   return ms === 0 ? undefined : ms
 }
 
@@ -120,9 +131,25 @@ export function checkedDuration (name: string, duration: Duration | undefined, m
   if (duration === undefined) return undefined
   const ms = durationMs(duration)
   if (ms === undefined || ms < msMin || ms > durationMsMax) {
-    throw invalidArgument(name, duration, `${allowedDuration}, from ${msMin} ms to 3650d`)
+    throw invalidDuration(name, duration, `from ${msMin} ms to 3650d`)
   }
   return ms
+}
+
+/** Digits in a text usually come from a `Retry-After` header, in seconds, so the error must not suggest a number. */
+function invalidDuration (name: string, duration: unknown, range: string): RingMQError {
+  return typeof duration === 'string' && /^\d{1,10}$/.test(duration)
+    ? new RingMQError('INVALID_ARGUMENT', `${name}: a text needs a unit, such as '${duration}s' for seconds`)
+    : invalidArgument(name, duration, `${allowedDuration}, ${range}`)
+}
+
+/** Warns once of a bare number that is so small that it was probably meant in seconds. */
+export function warnIfSeconds (name: string, ms: Duration | undefined, usualMsMin = 1000): void {
+  if (typeof ms !== 'number' || ms < 1 || ms >= usualMsMin) return
+  warnOnce(
+    `${name}: ${ms} means milliseconds; write '${ms}s' for seconds, or '${ms}ms' if that is meant`,
+    `bare ${name}`
+  )
 }
 
 /** Returns the `timeout` option of a storage, in milliseconds. */
@@ -145,6 +172,6 @@ export function checkOptions (options: object | undefined, names: readonly strin
   if (options !== undefined && (typeof options !== 'object' || options === null)) {
     throw invalidArgument('options', options, `an object with ${names.join(', ')}`)
   }
-  const problem = optionsProblem(options, names)
+  const problem = optionsProblem(options, names, advice)
   if (problem !== undefined) throw problem
 }

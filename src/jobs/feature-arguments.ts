@@ -6,7 +6,15 @@ import { type Duration, durationMs, requireObject } from '../client/arguments.ts
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { errorText } from '../client/errors/error-text.ts'
 import { type JobScheduleTiming, timingOf } from '../client/schedule-timing.ts'
-import { bufferOf, checkedCount, checkOptions, type JobToPut, newJob, putOptionNames } from './arguments.ts'
+import {
+  bufferOf,
+  checkedCount,
+  checkOptions,
+  type JobToPut,
+  newJob,
+  putOptionNames,
+  warnIfSeconds
+} from './arguments.ts'
 import { errorBytesMax } from './bounds.ts'
 import type { ChildFailurePolicy, NewFlowJob, NewSchedule, StoredLimits } from './storage-features.ts'
 
@@ -109,6 +117,7 @@ export function storedLimits (limits: Limits): StoredLimits {
   if (perMs === undefined || perMs < 1 || perMs > jobBounds.ratePeriodMsMax) {
     throw invalidArgument('per', per, "a duration from 1 ms to '1m'; for a longer period, divide the rate")
   }
+  warnIfSeconds('per', per)
   return { ...counts, perMs, burst }
 }
 

@@ -39,6 +39,7 @@ import { StorageCalls } from './storage-calls.ts'
 import type { SeenSchedule } from './storage-features.ts'
 import { checkSupport, withFeature } from './support.ts'
 import { BusySweeps } from './sweeps.ts'
+import { blockedError, wrongStateError } from './unmoved-jobs.ts'
 import { WaitingWorkers } from './waiting-workers.ts'
 
 /** Options of `new JobQueue()`. */
@@ -101,7 +102,7 @@ export const accessTo = (queue: JobQueue): QueueAccess => accesses.get(queue)!
 
 const batchJobNames = ['topic', 'body', ...putOptionNames]
 const batchJobsMax = 10_000
-const reservedAtOnceMax = 1000
+const returnedJobsMax = 1000
 const defaultStopMs = 10_000
 const states: readonly JobState[] = ['delayed', 'ready', 'reserved', 'buried']
 const deleted: Outcome = { to: 'deleted' }
@@ -140,6 +141,9 @@ export class JobQueue {
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: JobQueueOptions = {}) {
+    if ('claim' in Object(options)) {
+      throw invalidArgument('options', options, 'an object with the storage: new JobQueue({ storage })')
+    }
     checkOptions(options, ['storage'])
     this.#storage = options.storage ?? new MemoryStorage()
     if (typeof this.#storage.claim !== 'function') {
@@ -265,6 +269,7 @@ export class JobQueue {
    * first, then the oldest.
    *
    * @returns the job, or undefined if the timeout expires or the queue stops
+   * @throws RingMQError  UNAVAILABLE if the storage cannot tell whether it has a job
    *
    * @example const job = await queue.reserve(['emails', 'photos'], { timeout: '10s' })
    */
@@ -280,7 +285,7 @@ export class JobQueue {
   async reserveBatch (topics: string | readonly string[], count: number, options: ReserveOptions = {}): Promise<Job[]> {
     checkOptions(options, ['timeout', 'signal'])
     const names = checkedTopics(topics)
-    checkedCount('count', count, reservedAtOnceMax)
+    checkedCount('count', count, returnedJobsMax)
     const timeoutMs = checkedDuration('timeout', options.timeout, 0)
     this.#checkOpen()
     return await this.#workers.wait(names, count, { timeoutMs, signal: options.signal })
@@ -406,11 +411,21 @@ export class JobQueue {
    * @example const job = await queue.peekNext('emails', 'buried')
    */
   async peekNext (topic: string, state: JobState = 'ready'): Promise<SeenJob | undefined> {
+    return (await this.peekBatch(topic, state, 1))[0]
+  }
+
+  /**
+   * Returns up to `count` jobs (at most 1,000) in the order of {@link peekNext}. If they are large, it may return fewer.
+   *
+   * @example for (const { id, lastError } of await queue.peekBatch('emails', 'buried', 100)) console.log(id, lastError)
+   */
+  async peekBatch (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
     checkedTopic(topic)
+    checkedCount('count', count, returnedJobsMax)
     if (!states.includes(state)) throw invalidArgument('state', state, states.join(', '))
     return await this.#call(async () => {
       await this.#storage.sweep([topic])
-      return (await this.#storage.first(topic, state, 1))[0]
+      return await this.#storage.first(topic, state, count)
     })
   }
 
@@ -564,21 +579,10 @@ export class JobQueue {
 
   async #moveWaiting (id: number, from: readonly JobState[], outcome: Outcome): Promise<void> {
     const job = await this.#find(id)
-    if (job?.state === 'reserved') {
-      throw new RingMQError(
-        'NOT_FOUND',
-        `job ${id} is reserved: only its worker can finish it, with the job that reserve returned instead of the id`
-      )
-    }
-    if (job?.isBlocked === true && outcome.to !== 'deleted') {
-      throw new RingMQError('NOT_FOUND', `job ${id} waits for its children: kick those that are buried`)
-    }
-    const isDone = job !== undefined && from.includes(job.state) && await this.#storage.finish(job, undefined, outcome)
-    if (!isDone) {
-      throw new RingMQError(
-        'NOT_FOUND',
-        `no job with the id ${id} is ${from.filter(state => state !== 'reserved').join(' or ')}`
-      )
+    const canMove = job !== undefined && job.state !== 'reserved' && from.includes(job.state)
+    if (!canMove || !await this.#storage.finish(job, undefined, outcome)) {
+      const isBlocked = job?.isBlocked === true && outcome.to !== 'deleted'
+      throw isBlocked ? await blockedError(this.#storage, id) : wrongStateError(id, job, from)
     }
     this.#workers.wake()
     this.#waiters.wake(id)

@@ -1,6 +1,6 @@
 /** The status of a job, as programs see it. Results and progress are bytes for a queue, and values for a task. */
+import { isUtf8 } from 'node:buffer'
 import type { Duration } from '../client/arguments.ts'
-import { RingMQError } from '../client/errors/error.ts'
 import type { StatusState, StoredStatus } from './storage-features.ts'
 
 /** The state of a job, with its result, last error or progress. */
@@ -32,22 +32,18 @@ export interface WaitForOptions<Progress = Buffer> {
   readonly onProgress?: ((progress: Progress) => void) | undefined
 }
 
-/** @throws RingMQError  DESERIALIZER_FAILED */
-export function parsed (id: number, name: 'result' | 'progress', bytes: Buffer): unknown {
+/** Workers without a task, such as shell scripts, also report plain text and bytes. These must not fail their reader. */
+export function parsed (bytes: Buffer): unknown {
+  if (!isUtf8(bytes)) return bytes
   try {
     return JSON.parse(String(bytes))
-  } catch (cause) {
-    const message = `the ${name} of job ${id} is not JSON; the methods of the queue return its bytes`
-    throw new RingMQError('DESERIALIZER_FAILED', message, { cause })
+  } catch {
+    return String(bytes)
   }
 }
 
-/** @throws RingMQError  DESERIALIZER_FAILED */
-export const parsedStatus = <Result>(
-  id: number,
-  { result, progress, ...status }: StoredStatus
-): JobStatus<Result, unknown> => ({
+export const parsedStatus = <Result>({ result, progress, ...status }: StoredStatus): JobStatus<Result, unknown> => ({
   ...status,
-  ...result !== undefined && { result: parsed(id, 'result', result) as Result },
-  ...progress !== undefined && { progress: parsed(id, 'progress', progress) }
+  ...result !== undefined && { result: parsed(result) as Result },
+  ...progress !== undefined && { progress: parsed(progress) }
 })

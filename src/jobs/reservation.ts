@@ -40,6 +40,7 @@ export class Reservation {
   #progress: Progress | undefined
   /** Older brokers reject a touch with progress. The job must stay reserved nevertheless. */
   #isProgressRejected = false
+  #hasInvalidProgress = false
   #touchedMs = -Infinity
   /** Whether the next touch is in flight, or comes soon in any case. */
   #isTouchNear = false
@@ -73,6 +74,11 @@ export class Reservation {
     return this.#hasHung
   }
 
+  /** Whether the handler has itself completed, released or buried the job. */
+  get hasOutcome (): boolean {
+    return this.#hold.outcome !== undefined
+  }
+
   /**
    * Runs the handler. The promise rejects without waiting for the handler once other workers may get the job.
    *
@@ -83,10 +89,19 @@ export class Reservation {
     return await Promise.race([handler(), this.#abandoned.promise])
   }
 
-  /** Sends the progress with the next touch, and brings that forward. Newer progress replaces what is not sent yet. */
-  report (progress: Progress): void {
+  /**
+   * Sends the progress with the next touch, and brings that forward. Newer progress replaces what is not sent yet.
+   * Progress is only informative, so its errors go to `onRejected` instead of failing the handler.
+   */
+  report (value: unknown, onRejected: Progress['onRejected']): void {
     if (this.#isProgressRejected) return
-    this.#progress = progress
+    try {
+      this.#progress = { bytes: this.#queue.checkedProgress(JSON.stringify(value) ?? 'null'), onRejected }
+    } catch (error) {
+      if (!this.#hasInvalidProgress) onRejected(error)
+      this.#hasInvalidProgress = true
+      return
+    }
     if (!this.#isTouchNear && !this.#isOver && !this.signal.aborted) this.#touchSoon()
   }
 
@@ -130,7 +145,7 @@ export class Reservation {
   }
 
   get #isFinished (): boolean {
-    return this.#hold.outcome !== undefined && this.#queue.held.of(this.job) === undefined
+    return this.hasOutcome && this.#queue.held.of(this.job) === undefined
   }
 
   /**
@@ -188,7 +203,7 @@ export class Reservation {
     } catch (error) {
       if (this.#isOver) return
       const { code, canRetry } = error as RingMQError
-      if (code === 'NOT_RESERVED' && this.#hold.outcome === undefined) return this.#lose(error)
+      if (code === 'NOT_RESERVED' && !this.hasOutcome) return this.#lose(error)
       if (progress !== undefined && code !== 'NOT_RESERVED' && !canRetry && !this.#isProgressRejected) {
         this.#isProgressRejected = true
         progress.onRejected(error)

@@ -8,7 +8,14 @@ import { EventLoopTurns } from '../client/consumer/event-loop-turns.ts'
 import { Lifecycle } from '../client/lifecycle.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
 import { sleep } from '../client/timers.ts'
-import { checkedCount, checkedDuration, checkedTopic, checkOptions, type PutOptions } from './arguments.ts'
+import {
+  checkedCount,
+  checkedDuration,
+  checkedTopic,
+  checkOptions,
+  type PutOptions,
+  warnIfSeconds
+} from './arguments.ts'
 import { checkedContent, type Flow, type FlowChild, lastErrorOf, type ScheduledJob } from './feature-arguments.ts'
 import { isolation } from './isolation.ts'
 import type { Job } from './job.ts'
@@ -30,7 +37,11 @@ export interface Serializer<T> {
 /** The context that a handler receives in addition to its value. */
 export interface TaskRun {
   readonly job: Job
-  /** Aborted when the handler should end: it has timed out, the job is lost, or the timeout of a stop has expired. */
+  /**
+   * Aborted when the handler should end: it has timed out, the job is lost, or the timeout of a stop has expired. If
+   * the handler has taken the signal, returning after the abort counts as throwing its reason. A handler that has done
+   * its work nevertheless calls `queue.complete(job)`.
+   */
   readonly signal: AbortSignal
   /**
    * Releases the job to run again after `delay`, for example at a rate limit. This does not count as a failure or use
@@ -39,14 +50,12 @@ export interface TaskRun {
   readonly postpone: (delay: Duration) => Promise<void>
   /**
    * Reports how far the job has come, as any JSON value of up to 1 KiB. The latest value is sent in the background, at
-   * most ten times a second.
-   *
-   * @throws RingMQError  MESSAGE_TOO_LARGE; NOT_SUPPORTED
+   * most ten times a second. A value that cannot be sent does not fail the job; `onError` gets the first such error.
    */
   readonly progress: (progress: unknown) => void
   /**
    * Returns what has become of the job's children in a flow, in the order in which they were put. Their results are
-   * parsed as JSON.
+   * parsed as JSON. One that is no JSON comes as a string, or as a Buffer if it is not UTF-8.
    */
   readonly children: <Result = unknown>() => Promise<Array<ChildStatus<Result, unknown>>>
 }
@@ -56,9 +65,9 @@ export interface TaskOptions<T, Result = unknown> {
   /** The topic of the task's jobs in the queue. */
   readonly topic: string
   /**
-   * Processes one job. The job is complete when the handler returns. It is retried later if the handler throws, or
-   * buried at once for a {@link PermanentError}. A crash can also repeat a job, so the handler must be safe to run
-   * twice.
+   * Processes one job. The job is complete when the handler returns, unless its `signal` has ended it. It is retried
+   * later if the handler throws, or buried at once for a {@link PermanentError}. A crash can also repeat a job, so the
+   * handler must be safe to run twice.
    *
    * If the job was put with `keep` or is a child in a flow, the return value is stored as JSON of at most 64 KiB. If
    * that fails, `onError` is called, and the job completes with `isResultDropped`.
@@ -157,6 +166,7 @@ export class Task<T, Result = unknown> {
     const firstMs = (checkedDuration('backOff', options.backOff, 0) ?? 1000) / (1 - jitterFraction)
     this.#backOff = { firstMs, msMax: backOffMsMax }
     this.#timeoutMs = checkedDuration('timeout', options.timeout, 1) ?? 3_600_000
+    warnIfSeconds('timeout', options.timeout)
     this.#onError = onError
   }
 
@@ -205,9 +215,9 @@ export class Task<T, Result = unknown> {
   async waitFor (id: number, options: WaitForOptions<unknown> = {}): Promise<JobStatus<Result, unknown>> {
     const { onProgress } = options
     const parsing = typeof onProgress === 'function' && {
-      onProgress: (progress: Buffer) => onProgress(parsed(id, 'progress', progress))
+      onProgress: (progress: Buffer) => onProgress(parsed(progress))
     }
-    return parsedStatus(id, await this.#queue.waitFor(id, { ...options, ...parsing }))
+    return parsedStatus(await this.#queue.waitFor(id, { ...options, ...parsing }))
   }
 
   /**
@@ -329,17 +339,24 @@ export class Task<T, Result = unknown> {
   async #handle (reservation: Reservation): Promise<Outcome> {
     const { job: stored, signal } = reservation
     const job = { ...stored, attempts: stored.attempts + this.#access.releases.of(stored.id) }
+    let hasSignal = false
     const run: TaskRun = {
       job,
-      signal,
+      get signal () {
+        hasSignal = true
+        return signal
+      },
       postpone: delay => this.#postpone(job, delay),
-      progress: progress => this.#progress(reservation, progress),
+      progress: progress => reservation.report(progress, error => this.#report(error, job)),
       children: () => this.#children(job)
     }
     const handler = { owners: [this, this.#queue], isRunning: true }
     const call = (): unknown => this.#handler(this.#valueOf(job), run)
     try {
       const result = await reservation.run(() => currentHandler.run(handler, call), this.#timeoutMs)
+      // A handler that can see the abort, through its signal or `queue.cut`, may have returned with its work undone.
+      // Any other handler is merely late.
+      if ((hasSignal || reservation.isCut) && !reservation.hasOutcome) signal.throwIfAborted()
       // Other jobs' results are not even serialized: handlers may return anything, such as a connection.
       return job.keepsResult === true ? this.#completion(job, result) : { to: 'deleted' }
     } catch (error) {
@@ -369,14 +386,9 @@ export class Task<T, Result = unknown> {
     }
   }
 
-  #progress (reservation: Reservation, progress: unknown): void {
-    const bytes = this.#access.checkedProgress(JSON.stringify(progress) ?? 'null')
-    reservation.report({ bytes, onRejected: error => this.#report(error, reservation.job) })
-  }
-
   async #children<ChildResult> (job: Job): Promise<Array<ChildStatus<ChildResult, unknown>>> {
     const children = await this.#queue.children(job.id)
-    return children.map(child => ({ ...parsedStatus<ChildResult>(child.id, child), id: child.id, topic: child.topic }))
+    return children.map(child => ({ ...parsedStatus<ChildResult>(child), id: child.id, topic: child.topic }))
   }
 
   #valueOf ({ id, topic, body }: Job): T {
@@ -394,6 +406,7 @@ export class Task<T, Result = unknown> {
    */
   #postpone (job: Job, delay: Duration): Promise<void> {
     const delayMs = checkedDuration('delay', delay, 0) ?? 0
+    warnIfSeconds('postpone', delay)
     const postponing = this.#access.finish(job, { to: 'ready', delayMs, postpone: true })
     postponing.catch(() => {})
     return postponing

@@ -11,6 +11,9 @@
  *
  * If a wait ends while its claim is in flight, the worker still gets the response, including any job. After an abort or
  * a stop it waits only briefly for that response, and jobs that arrive later are released.
+ *
+ * A waiting claim that is ended returns no jobs even if the storage is silent. After a timeout, only a claim that does
+ * not wait can therefore tell the worker that there is no job.
  */
 import { cryptoRandom, uuidHex } from '../base/prng.ts'
 import { RingMQError } from '../client/errors/error.ts'
@@ -36,7 +39,9 @@ interface Worker {
   readonly count: number
   readonly resolve: (jobs: Job[]) => void
   readonly reject: (reason: unknown) => void
-  /** Set as soon as the wait is over. */
+  /** Whether the timeout has expired. */
+  isExpired: boolean
+  /** Set after an abort or a stop: ends the wait. */
   end: (() => void) | undefined
   /**
    * Whether the worker awaits a claim. Initially true, so that each call claims at least once, however short its
@@ -98,12 +103,14 @@ export class WaitingWorkers {
     }
     const { promise, resolve, reject } = Promise.withResolvers<Job[]>()
     const group = JSON.stringify(topics)
+    const canWait = this.#storage.canWait === true
     const worker: Worker = {
       topics,
       group,
       count,
       resolve,
       reject,
+      isExpired: canWait && timeoutMs === 0,
       end: undefined,
       isRequested: true,
       cancelLeaving: undefined
@@ -111,7 +118,11 @@ export class WaitingWorkers {
     const line = this.#lineOf(group)
     line.workers.add(worker)
     this.#count++
-    const expire = (): void => this.#end(line, worker, () => resolve([]))
+    const expire = (): void => {
+      worker.isExpired = true
+      if (canWait) line.waking?.abort(changed)
+      else if (!worker.isRequested) this.#remove(line, worker, () => resolve([]))
+    }
     const cancelTimeout = timeoutMs === undefined ? undefined : startTimer(timeoutMs, expire)
     const fail = (): void => reject(signal!.reason)
     const abort = (): void => awaitsClaim ? this.#end(line, worker, fail) : this.#leave(line, worker, fail)
@@ -208,9 +219,9 @@ export class WaitingWorkers {
   async #round (line: Line): Promise<number> {
     const groups = [...Map.groupBy(line.workers, worker => worker.group).values()]
     if (this.#storage.canWait === true) {
-      line.waking = new AbortController()
+      line.waking = line.workers.values().some(({ isExpired }) => isExpired) ? undefined : new AbortController()
       // The claim must not wait if a worker's wait has already ended.
-      if (line.workers.values().some(({ end }) => end !== undefined)) line.waking.abort(changed)
+      if (line.workers.values().some(({ end }) => end !== undefined)) line.waking?.abort(changed)
       await this.#claimFor(line, groups[0]!)
       return 0
     }
@@ -229,10 +240,9 @@ export class WaitingWorkers {
     const token = `${this.#instanceId}-${++this.#claims}`
     try {
       const wanted = workers.reduce((sum, { count }) => sum + count, 0)
-      const found =
-        (await this.#storage.claim(workers[0]!.topics, Math.min(wanted, claimJobsMax), token, line.waking?.signal)).map(
-          job => ({ ...job, token })
-        )
+      const waiting = line.waking?.signal
+      const claimed = await this.#storage.claim(workers[0]!.topics, Math.min(wanted, claimJobsMax), token, waiting)
+      const found = claimed.map(job => ({ ...job, token }))
       const mayHaveMore = found.length === claimJobsMax
       if (mayHaveMore) line.mustRetry = true
       for (const job of found) this.#onReserved(job)
@@ -244,6 +254,7 @@ export class WaitingWorkers {
         else if (!mayHaveMore) {
           worker.isRequested = false
           if (worker.end !== undefined) this.#remove(line, worker, worker.end)
+          else if (worker.isExpired && waiting === undefined) this.#remove(line, worker, () => worker.resolve([]))
         }
       }
       for (const job of found.slice(given)) this.#release(job)

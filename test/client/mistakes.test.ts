@@ -52,6 +52,19 @@ t.test('a TTR that was probably meant in seconds gets one warning', async t => {
   t.same(warnings, ["ttr: 30 means milliseconds; write '30s' for seconds, or '30ms' if that is meant"])
 })
 
+t.test('other durations of jobs that were probably meant in seconds get a warning each', async t => {
+  await using queue = await new JobQueue().start()
+  const warnings = warningsOf(t)
+  await queue.put('b', '', { keep: 60_000 })
+  await queue.setLimits('b', { rate: 5, per: 1000 })
+  t.same(warnings, [])
+  await queue.setLimits('b', { rate: 5, per: 1 })
+  await queue.put('a', '', { keep: 3600 })
+  new Task(queue, { topic: 'a', timeout: 999, handler: (_, { postpone }) => postpone(900) }).start()
+  await until(() => warnings.length === 4)
+  t.match(warnings, [/^per: 1 means/, /^keep: 3600 means/, /^timeout: 999 means/, /^postpone: 900 means/])
+})
+
 t.test('a session timeout that the brokers refuse is named with the usual range', async t => {
   const { client } = await openNumbers(t)
   const running = client.consumer({ ...group, sessionTimeout: 30, retries: 0 }).forEach(() => {})

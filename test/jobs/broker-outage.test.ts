@@ -1,6 +1,7 @@
 /** BrokerStorage when its broker goes away or silent, and when it is closed with calls in flight. */
 import t, { type Test } from 'tap'
 import { BrokerStorage } from '../../src/jobs/broker-storage.ts'
+import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { openProxiedBroker, type OutageProxy } from '../client/outage-kit.ts'
 import { until } from '../until.ts'
 
@@ -40,6 +41,23 @@ t.test('an aborted claim and close() end while the broker is silent', async t =>
   waiting.abort()
   t.same(await claiming, [])
   await Promise.all([t.rejects(storage.put([job]), { code: 'CLOSED' }), storage.close(), storage.close()])
+})
+
+t.test('a reserve whose timeout ends in an outage does not report an empty queue', async t => {
+  const { storage, proxy } = await start(t)
+  await using queue = await new JobQueue({ storage }).start()
+  await queue.putBatch([{ topic: 'a', body: '' }, { topic: 'b', body: '' }])
+  const claim = storage.claim.bind(storage)
+  // The outage outlasts the waiting claim.
+  storage.claim = async (topics, count, token, waiting) => {
+    if (topics.includes('b') && waiting === undefined) proxy.recover()
+    return await claim(topics, count, token, waiting)
+  }
+  proxy.goAway()
+  const jobs = await Promise.all([queue.reserve('a', { timeout: 0 }), queue.reserve('b', { timeout: 1 })])
+  t.match(jobs, [{ topic: 'a' }, { topic: 'b' }])
+  await queue.deleteBatch(jobs.filter(job => job !== undefined))
+  t.equal(await queue.reserve('a', { timeout: 1 }), undefined)
 })
 
 t.test('close() finishes the calls before it, and fails waiting claims and later calls', async t => {

@@ -33,7 +33,6 @@ t.test("a handler's progress and return value reach whoever waits, before or aft
   const sum = new Task(queue, {
     topic: 'sums',
     handler: async (numbers: number[], { progress }) => {
-      t.throws(() => progress('x'.repeat(1024)), { code: 'MESSAGE_TOO_LARGE' })
       for (const done of numbers.keys()) progress({ done })
       await seen.promise
       return { sum: numbers.reduce((a, b) => a + b, 0) }
@@ -45,6 +44,48 @@ t.test("a handler's progress and return value reach whoever waits, before or aft
   const { state, result } = await sum.waitFor(id, { onProgress: seen.resolve })
   t.strictSame([state, result?.sum, await seen.promise], ['done', 6, { done: 2 }])
   t.strictSame(await queue.waitFor(id), { state: 'done', result: Buffer.from('{"sum":6}') })
+})
+
+t.test('progress that is too large is reported once, and does not fail its job', async t => {
+  await using queue = await new JobQueue().start()
+  const errors: unknown[] = []
+  const task = new Task<void>(queue, {
+    topic: 'a',
+    retries: 0,
+    handler: (_, { progress }) => [1024, 2048].forEach(bytes => progress('x'.repeat(bytes))),
+    onError: error => errors.push(error)
+  })
+  task.start()
+  t.strictSame(await task.waitFor(await task.put(undefined, { keep: '1m' })), { state: 'done' })
+  t.match(errors, { length: 1, 0: { code: 'MESSAGE_TOO_LARGE' } })
+})
+
+t.test("a parent reads the results of other programs' children as JSON, text or bytes", async t => {
+  await using queue = await new JobQueue().start()
+  const seen: unknown[] = []
+  const parent = new Task<void>(queue, {
+    topic: 'parent',
+    retries: 0,
+    handler: async (_, { children }) => seen.push(...(await children()).map(({ result }) => result))
+  })
+  parent.start()
+  const results = ['[1]', 'sent', Buffer.of(255)]
+  const id = await parent.putFlow(undefined, { children: results.map(() => ({ topic: 'child', body: '' })) })
+  for (const result of results) await queue.complete((await queue.reserve('child'))!, result)
+  await parent.waitFor(id)
+  t.strictSame(seen, [[1], 'sent', Buffer.of(255)])
+})
+
+t.test('the kick of a failed root names the buried job, and buried jobs can be listed', async t => {
+  await using queue = await new JobQueue().start()
+  const leaf = { topic: 'leaf', body: '' }
+  const id = await queue.putFlow({ topic: 'a', body: '', children: [leaf, { ...leaf, children: [leaf, leaf] }] })
+  const [first, ...others] = await queue.reserveBatch('leaf', 3)
+  await queue.delete(first!)
+  for (const job of others) await queue.bury(job, { error: 'broken' })
+  await t.rejects(queue.kick(id), { code: 'NOT_FOUND', message: `kick job ${others[0]!.id} of leaf` })
+  const buried = await queue.peekBatch('leaf', 'buried', 9)
+  t.strictSame(buried.map(job => [job.id, job.lastError]), others.map(job => [job.id, 'broken']))
 })
 
 t.test('a handler may return anything: only a result that is kept is serialized, and never fails its job', async t => {
@@ -263,6 +304,12 @@ t.test('invalid arguments are named, and nothing is stored', async t => {
   const calls: ReadonlyArray<[() => Promise<unknown>, RegExp]> = [
     ...flows.map(([flow, message]): [() => Promise<unknown>, RegExp] => [() => queue.putFlow(flow), message]),
     [() => queue.put('a', '', { keep: '8d' }), /keep.*7d/],
+    [() => queue.put('a', '', { delay: '30' as never }), /a text needs a unit, such as '30s'/],
+    [() => queue.put('a', '', { jobId: 'x' } as never), /jobId; .* uniqueId$/],
+    [() => queue.put('a', '', { lifo: true } as never), /lifo; the options are priority, delay/],
+    [() => queue.setLimits('a', { max: 5, duration: 1000 } as never), /max; .*rate and per$/],
+    [() => queue.setSchedule('s', job, { pattern: '@daily' } as never), /pattern; use cron$/],
+    [async () => new JobQueue(new MemoryStorage() as never), /\{ storage \}/],
     [() => queue.put('a', '', { key: 'ü'.repeat(101) }), /key.*200 bytes/],
     [() => queue.setLimits('a', { concurrency: 0 }), /concurrency/],
     [() => queue.setLimits('a', { attemptsMax: 65_536 }), /attemptsMax.*65535/],

@@ -158,6 +158,54 @@ t.test('a handler is told to end when its time is over', async t => {
   t.strictSame(errors, ['TIMEOUT'])
 })
 
+t.test('a handler that returns at its timeout has failed, unless it has finished its job itself', async t => {
+  await using queue = await new JobQueue().start()
+  const errors: string[] = []
+  const task = new Task<boolean>(queue, {
+    topic: 'a',
+    handler: async (isComplete, { job, signal }) => {
+      await once(signal, 'abort')
+      if (isComplete) await queue.complete(job)
+    },
+    retries: 0,
+    timeout: '1ms',
+    onError: error => errors.push(codeOf(error))
+  })
+  task.start()
+  t.match(await task.waitFor(await task.put(false, { keep: '1m' })), { state: 'buried', error: /took longer/ })
+  t.match(await task.waitFor(await task.put(true, { keep: '1m' })), { state: 'done' })
+  await task.stop()
+  t.strictSame(errors, ['TIMEOUT'])
+})
+
+t.test('a handler that never takes its signal and finishes late does not run again', async t => {
+  await using queue = await new JobQueue().start()
+  const handler = async (): Promise<string> => await new Promise(resolve => setTimeout(resolve, 20, 'late'))
+  const task = new Task<void, string>(queue, { topic: 'a', handler, retries: 0, timeout: '1ms' })
+  task.start()
+  t.strictSame(await task.waitFor(await task.put(undefined, { keep: '1m' })), { state: 'done', result: 'late' })
+})
+
+t.test('handlers that return at the timeout of a stop have their jobs released', async t => {
+  const storage = new MemoryStorage()
+  const queue = await new JobQueue({ storage }).start()
+  let running = 0
+  const task = new Task<boolean>(queue, {
+    topic: 'a',
+    concurrency: 2,
+    handler: async (watchesQueue, run) => {
+      running++
+      await once(watchesQueue ? queue.cut : run.signal, 'abort')
+    },
+    onError: () => {}
+  })
+  task.start()
+  const ids = [await task.put(false), await task.put(true)]
+  await until(() => running === 2)
+  await queue.stop({ timeout: 1 })
+  for (const id of ids) t.match(await storage.find(id), { state: 'ready', attempts: 0 })
+})
+
 t.test('a handler that does not heed its signal loses the job, and its place goes to the next one', async t => {
   await using queue = await new JobQueue().start()
   const done: string[] = []
