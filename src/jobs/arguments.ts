@@ -30,7 +30,7 @@ export interface PutOptions {
   readonly key?: string | undefined
   /**
    * How long the job's result is kept for `waitFor`, at most seven days. By default a completed job is forgotten at
-   * once. The `uniqueId` stays taken for as long as the result is kept.
+   * once. The `uniqueId` stays taken for as long as the result is kept, unless the job is cancelled.
    */
   readonly keep?: Duration | undefined
 }

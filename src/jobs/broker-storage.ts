@@ -169,7 +169,9 @@ export class BrokerStorage implements JobStorage {
   }
 
   async children (id: number): Promise<StoredChild[]> {
-    return (await this.#children.add(id)).map(storedChild)
+    const [children, { state }] = await Promise.all([this.#children.add(id), this.#statuses.add(id)])
+    // For the console, the brokers also list those children of a finished job that they still have.
+    return state === 'done' ? [] : children.map(storedChild)
   }
 
   async setLimits (topic: string, limits: StoredLimits): Promise<void> {
@@ -279,7 +281,9 @@ function failure (error: unknown, { full, opens = false }: CallOptions): unknown
       cause: error
     })
   }
-  return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `the brokers: ${message}`, {
+  // The port for beanstalkd clients accepts the connection and stays silent.
+  const advice = opens && code === 'TIMEOUT' ? '; `brokers` must name the Kafka port, not the one for jobs' : ''
+  return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `the brokers: ${message}${advice}`, {
     canRetry,
     cause: error
   })

@@ -36,7 +36,7 @@ export interface JobNodes<Node extends JobNode> {
   content(job: Node): Pick<StoredStatus, 'result' | 'isResultDropped' | 'progress'>
   move(job: Node, outcome: Move): void
   remove(job: Node): void
-  /** Stores the job as finished and pinned: it neither expires nor is evicted. */
+  /** Stores the job as finished and pinned: it neither expires nor is evicted. If cancelled, it frees its unique id. */
   finish(job: Node, ending: Ending, outcome: Outcome): void
   /** Lets a finished job expire. The call may be repeated. */
   unpin(job: Node): void
@@ -75,8 +75,8 @@ export function settle<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, o
 
 function endingOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, outcome: Outcome): Ending | undefined {
   if (outcome.to === 'deleted') {
-    if (job.state === 'reserved') return job.keepMs > 0 || job.policy !== '' ? 'done' : undefined
-    return job.policy === '' ? undefined : 'cancelled'
+    if (job.keepMs === 0 && job.policy === '') return undefined
+    return job.state === 'reserved' ? 'done' : 'cancelled'
   }
   if (job.parent === 0) return undefined
   if (jobs.node(job.parent)!.state === 'cancelled') return 'cancelled'

@@ -292,8 +292,8 @@ export class JobQueue {
   }
 
   /**
-   * Deletes a reserved job. Given an id, it deletes a job that this queue holds or that is not reserved. In a flow,
-   * the former completes the job, and the latter cancels it.
+   * Deletes a reserved job. Given an id, it deletes a job that this queue holds or that is not reserved. The former
+   * completes the job, and the latter cancels it.
    *
    * @throws RingMQError  NOT_RESERVED if the TTR has expired, so that another worker may have the job; NOT_FOUND
    */

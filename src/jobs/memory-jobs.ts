@@ -200,7 +200,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     row.body = Buffer.from(result)
     row.extras!.isResultDropped = isDropped
     this.#countFinished(0, result.length)
-    if (keepMs === 0) freeUniqueId(row)
+    if (ending === 'cancelled') freeUniqueId(row)
     row.topic.remove(row)
     this.#enter(row, ending, keepMs)
   }
@@ -271,7 +271,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   }
 }
 
-/** A new job may have taken the unique id while a flow still needed this one. */
+/** A new job may have taken the unique id since this one was cancelled. */
 function freeUniqueId (row: Row): void {
   const { uniqueId, topic: { byUniqueId } } = row
   if (uniqueId !== undefined && byUniqueId.get(uniqueId) === row) byUniqueId.delete(uniqueId)

@@ -205,7 +205,7 @@ function endingOf (
 ): Ending | undefined {
   if (kind === null) return undefined
   if (outcome.to === 'deleted') {
-    if (token === undefined) return kind === 'kept' ? undefined : { state: 'cancelled' }
+    if (token === undefined) return { state: 'cancelled' }
     return { state: 'done', result: outcome.result, isResultDropped: outcome.isResultDropped }
   }
   if (kind === 'orphan') return { state: 'cancelled' }

@@ -64,11 +64,12 @@ export class MySQLResults {
     const result = hasResult && !exceeds(excess, freed) ? ending.result : null
     const isDropped = ending.isResultDropped === true || (hasResult && result === null)
     const error = ending.error === undefined ? null : Buffer.from(ending.error)
+    const uniqueId = ending.state === 'cancelled' ? 'NULL' : 'unique_id'
     let { affectedRows: expiring } = await session.run(
       `
       INSERT INTO ${results}
         (id, topic, unique_id, outcome, result, is_dropped, last_error, bytes, kept_until_ms, expires_ms, released_ms)
-      SELECT id, topic, unique_id, '${ending.state}', ?, ?, ${
+      SELECT id, topic, ${uniqueId}, '${ending.state}', ?, ?, ${
         ending.state === 'failed' ? 'COALESCE(?, last_error)' : '?'
       },
         ?, ${now} + keep_ms, ${released === undefined ? `${now} + keep_ms, ${now}` : 'NULL, NULL'}

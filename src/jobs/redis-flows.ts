@@ -109,10 +109,10 @@ local function finish (at, id, job, outcome, result)
   if job.state == 'buried' then countBuried(id, job, -1) end
   job.outcome, job.bytes = outcome, #result
   if result == '' then redis.call('HDEL', at.bodies, id) else redis.call('HSET', at.bodies, id, result) end
+  if job.unique and outcome == 'cancelled' then redis.call('HDEL', at.unique, job.unique) end
   local isInFlow = job.parent or job.open
   account(at, isInFlow and 0 or 1, job.bytes)
   if not isInFlow then return keep(at, id, job, job.keep) end
-  if job.unique and job.keep == 0 then redis.call('HDEL', at.unique, job.unique) end
   move(at, id, job, 'pinned', job.keep)
   if job.open then
     local children = childrenOf(at, id)

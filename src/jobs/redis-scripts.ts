@@ -81,7 +81,7 @@ if job.keep then
     local fits = trim(${resultsMax - 1}, ARGV[4] - ${finishedJobBytes} - #given)
     outcome, result = 'done', fits and given or ''
     job.isDropped = ARGV[6] == '1' or result ~= given or nil
-  elseif (state == 'deleted' and (job.parent or job.open)) or isOrphan(job) then
+  elseif state == 'deleted' or isOrphan(job) then
     outcome = 'cancelled'
   elseif state == 'buried' and job.runsAnyway then
     outcome = 'failed'

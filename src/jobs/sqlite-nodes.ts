@@ -149,7 +149,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     const error = outcome.to === 'deleted' ? null : outcome.error ?? null
     const sql = `
       UPDATE {jobs} SET state = ?, rank = ?, wait_ms = ?, token = NULL, progress = NULL, is_result_dropped = ?,
-        last_error = coalesce(?, last_error), unique_id = iif(keep_ms > 0, unique_id, NULL)
+        last_error = coalesce(?, last_error)${ending === 'cancelled' ? ', unique_id = NULL' : ''}
       WHERE id = ?`
     this.#file.run(sql, ending, this.#jobs.nowMs + job.keepMs, job.keepMs, Number(isDropped), error, job.id)
     this.#jobs.setBody(job.id, result)

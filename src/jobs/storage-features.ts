@@ -45,7 +45,7 @@ export interface StoredStatus {
  *   is free, even before a sweep has run.
  * - Beyond the storage's budget, the oldest results are removed early, so that a new one lasts until it is read. If
  *   that frees too little, the job finishes with `isResultDropped`. A completion never fails for lack of space.
- * - Outside flows, deleting a job without a token removes it at once, even with `keepMs`.
+ * - Deleting a job with `keepMs` without a token finishes it as cancelled, and frees its `uniqueId` at once.
  */
 export interface ResultStorage {
   /**
@@ -83,7 +83,7 @@ export interface StoredChild extends StoredStatus {
  *   counts from the put.
  * - A job finishes as done, failed or cancelled. It stays, whatever its `keepMs` and the budget, while its parent or
  *   one of its children is unfinished. After that it is removed once `keepMs` (0 if absent) has passed since it
- *   finished. A root without `keepMs` frees its `uniqueId` as it finishes.
+ *   finished. A cancelled root frees its `uniqueId` at once.
  * - With the policy `fail`, a buried job is unfinished, and its ancestors have the status `failed` until it is kicked.
  *   With `run`, burying a job that has a parent finishes it as failed. A root is buried as any other job.
  * - Deleting an unfinished job without a token finishes it as cancelled. This cancels its unfinished children and, with

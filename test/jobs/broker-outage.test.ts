@@ -60,6 +60,12 @@ t.test('a reserve whose timeout ends in an outage does not report an empty queue
   t.equal(await queue.reserve('a', { timeout: 1 }), undefined)
 })
 
+t.test('a port that stays silent at the start is suspected to be the wrong one', async t => {
+  const { proxy } = await openProxiedBroker(t)
+  proxy.goSilent()
+  await t.rejects(new BrokerStorage({ brokers: proxy.address, timeoutMs: 200 }).open(), { message: /the Kafka port/ })
+})
+
 t.test('close() finishes the calls before it, and fails waiting claims and later calls', async t => {
   const { storage } = await start(t)
   await storage.put([job])

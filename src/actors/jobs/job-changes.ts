@@ -151,7 +151,7 @@ export class JobChanges {
     const { rows, tubes, entries, bodies, histories, results, waiters } = this.#options
     const { outcome, token } = ending
     const id = rows().id(row)
-    const isKept = rows().optional.has(row) && results.keeps(row, outcome)
+    const isKept = rows().optional.has(row) && results.keeps(row)
     const { name, totals } = tubes().pick(row)!
     const ended = (): void => {
       bodies.forget(id)

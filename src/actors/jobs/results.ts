@@ -1,6 +1,6 @@
 /**
  * Keeps jobs that have ended. One entry overwrites the job's row with the state `done` and the result as its body, so
- * the result stays on disk and the row keeps its idempotency key and the token that ended it.
+ * the result stays on disk and the row keeps the token that ended it, and its idempotency key unless cancelled.
  *
  * A done job is removed at its due time. While results exceed their budget, the oldest are evicted. If those that
  * expire first went, a tube that keeps results for days would displace each new result of the others before anyone
@@ -81,11 +81,10 @@ export class Results {
     return this.#isOverBudget ? 0 : Math.ceil(this.#options.rows().due(soonest) / sweepMs) * sweepMs - this.#dateMs
   }
 
-  /** Whether the job keeps its row when it ends in this way. Outside flows, a cancelled job is simply deleted. */
-  keeps (row: number, outcome: JobOutcome): boolean {
+  /** Whether the job keeps its row when it ends. */
+  keeps (row: number): boolean {
     const { rows, flows } = this.#options
-    const hasKeep = rows().optional.number(row, 'keepMs') > 0
-    return flows().has(row) ? hasKeep || flows().isNeeded(row) : hasKeep && outcome !== 'cancelled'
+    return rows().optional.number(row, 'keepMs') > 0 || (flows().has(row) && flows().isNeeded(row))
   }
 
   /** Writes the entry that makes a job done. Ending a reservation must always work, so the result may be dropped. */
@@ -114,8 +113,8 @@ export class Results {
       attempts,
       crashes,
       token,
-      // A cancelled root may stay only for its children's sake, and must not swallow a new put of the flow.
-      idempotencyKey: keepMs > 0 ? idempotencyKey : '',
+      // A cancelled job has not done its work, so it must not swallow a new put.
+      idempotencyKey: outcome === 'cancelled' ? '' : idempotencyKey,
       ttrMs,
       tube,
       optional

@@ -82,7 +82,7 @@ t.test('a result frees its key when it expires, and its row soon after', async t
   t.equal(await jobs.finish(b, token, 'deleted'), true, "the worker's retry is still recognised")
   const c = await kept(jobs, 'c')
   await jobs.finish(c, 0, 'deleted')
-  t.same(await statuses(jobs, c), ['unknown'], 'a job outside flows is removed by a delete without a reservation')
+  t.same(await statuses(jobs, c), ['cancelled'], 'a delete without a reservation cancels a job outside flows too')
 })
 
 t.test('a clock that is briefly ahead removes no result, and prolongs none', async t => {

@@ -132,6 +132,7 @@ export function flows (check: Check): void {
     await reaches(storage, ids.root, 'cancelled')
     await reaches(storage, ids.middle, 'cancelled')
     t.match(await storage.find(ids.second), { state: 'reserved' })
+    t.strictSame(await storage.children(ids.middle), [], 'a finished job lists no children')
     await end(storage, first, kicked)
     t.strictSame(await take(storage, 'a', 9), [], 'the released child is never claimed')
     t.equal(await storage.extend(second!, second!.token), true)
@@ -152,6 +153,17 @@ export function flows (check: Check): void {
     await storage.sweep(['a'])
     await reaches(storage, first, 'unknown')
     t.equal(await storage.putFlow(flow, 'fail'), second, 'the new flow keeps the unique id')
+  })
+
+  check('a flow with keep can be put again once it is cancelled', async (t, storage) => {
+    const flow = [job('child', { parent: 1 }), job('root', { uniqueId: 'x', keepMs: hourMs })]
+    const first = await storage.putFlow(flow, 'fail')
+    t.equal(await storage.finish(keyOf(first), undefined, deleted), true)
+    t.not(await storage.putFlow(flow, 'fail'), first)
+    t.strictSame(
+      [await storage.status(first), bodiesOf(await take(storage, 'a', 9))],
+      [{ state: 'cancelled' }, ['child']]
+    )
   })
 
   check('deleting a failed root removes its buried child', async (t, storage) => {

@@ -34,7 +34,7 @@ export function results (check: Check): void {
     t.equal((await take(next, 'a')).length, 1)
   })
 
-  check('only a completed job with keep leaves a result', async (t, storage) => {
+  check('only a job with keep leaves a result', async (t, storage) => {
     const kept = newJob('a', { keepMs: hourMs })
     const ids = await storage.put([newJob('a'), kept, kept, kept])
     const [plain, empty, dropped] = await take(storage, 'a', 3)
@@ -47,9 +47,23 @@ export function results (check: Check): void {
       { state: 'unknown' },
       { state: 'done' },
       { state: 'done', isResultDropped: true },
-      { state: 'unknown' },
+      { state: 'cancelled' },
       { state: 'unknown' }
     ])
+  })
+
+  check('a cancelled job frees its unique id at once, and is known for its time', async (t, storage, subject) => {
+    const kept = newJob('a', { keepMs: hourMs, uniqueId: 'x' })
+    const [id] = await storage.put([kept]) as [number]
+    await end(storage, (await take(storage, 'a'))[0], { to: 'buried', error: 'broken' })
+    for (const isDone of [true, false]) t.equal(await storage.finish({ id, topic: 'a' }, undefined, deleted), isDone)
+    t.strictSame([await storage.find(id), await storage.counts()], [undefined, new Map()])
+    const [next] = await storage.put([kept])
+    t.not(next, id)
+    t.strictSame(await storage.status(id), { state: 'cancelled' })
+    await subject.advance(hourMs + 1)
+    t.strictSame((await take(storage, 'a', 9)).map(job => job.id), [next])
+    t.strictSame([await storage.status(id), await storage.put([kept])], [{ state: 'unknown' }, [next]])
   })
 
   check('progress is seen by other connections until the reservation ends', async (t, storage, subject) => {
