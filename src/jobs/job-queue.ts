@@ -415,7 +415,7 @@ export class JobQueue {
   }
 
   /**
-   * Returns up to `count` jobs (at most 1,000) in the order of {@link peekNext}. If they are large, it may return fewer.
+   * Returns up to `count` jobs (at most 1,000) in the order of {@link peekNext}. Of large jobs it may return fewer.
    *
    * @example for (const { id, lastError } of await queue.peekBatch('emails', 'buried', 100)) console.log(id, lastError)
    */

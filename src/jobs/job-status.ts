@@ -32,7 +32,7 @@ export interface WaitForOptions<Progress = Buffer> {
   readonly onProgress?: ((progress: Progress) => void) | undefined
 }
 
-/** Workers without a task, such as shell scripts, also report plain text and bytes. These must not fail their reader. */
+/** Workers without a task, such as shell scripts, also report text and bytes, which must not fail their reader. */
 export function parsed (bytes: Buffer): unknown {
   if (!isUtf8(bytes)) return bytes
   try {
