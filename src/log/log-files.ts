@@ -595,23 +595,18 @@ export class LogFiles {
    */
   takeBelow (offset: Offset): Segment[] {
     if (this.#isSwapping) return []
-    const keptFrom = this.#keptFrom()
-    // A segment without terms was detached by an earlier run, which failed to delete it. An owner that is still loading
-    // keeps all files, but Raft could not send these batches.
-    const isObsolete = ({ base }: Segment, end: Offset): boolean =>
-      end <= offset && (end <= keptFrom || this.epochs.termAt(base) === undefined)
+    const end = Math.min(offset, this.#keptFrom())
     let count = 0
-    while (this.segments[count] !== this.writing && isObsolete(this.segments[count]!, this.segments[count + 1]!.base)) {
-      count++
-    }
-    const taken = this.segments.splice(0, count)
-    this.epochs.advanceStart(this.segments[0]!.base)
-    return taken
+    while (this.segments[count] !== this.writing && this.segments[count + 1]!.base <= end) count++
+    return this.segments.splice(0, count)
   }
 
-  async remove (segments: readonly Segment[]): Promise<void> {
+  /** @param end  the offset at which the last of the segments ends */
+  async remove (segments: readonly Segment[], end: Offset): Promise<void> {
     await this.#retiring
     await removeSegments(this.#disk, this.directory, segments)
+    // The terms go only after the files. A file that outlasts a restart may return to the log, and Raft must send it.
+    this.epochs.advanceStart(end)
     // These snapshots of the pending messages are useless at startup, because the entries that followed them are gone.
     await this.#rows.removeBelow(this.segments[0]!.base)
   }

@@ -61,7 +61,8 @@ export class LogStart {
   #remove (out: EffectSink): void {
     if (this.#obsolete.length === 0 || this.#jobs.has('remove')) return
     const obsolete = this.#obsolete.splice(0)
-    this.#jobs.start('remove', out, () => this.#files.remove(obsolete), obsolete)
+    const end = this.#files.segments[0]!.base
+    this.#jobs.start('remove', out, () => this.#files.remove(obsolete, end), obsolete)
   }
 
   notRemoved (segments: readonly Segment[]): void {

@@ -233,10 +233,12 @@ t.test('a start does not read the whole log because removed segments are still t
   await host.waitFor('start-moved')
   host.append(batchOf(1, 40), 5)
   await host.flush()
-  const { length } = disk.peek(path)
-  host.log.checkpoint(host)
-  await host.settle(() => disk.peek(path).length < length)
   const left = disk.kill()
+  // Earlier versions removed the terms before the files.
+  const trimmed = new LeaderEpochs()
+  for (const [offset, term] of longer.entries()) trimmed.assign(term as Term, offset as Offset)
+  trimmed.advanceStart(12 as Offset)
+  await writeChecked(left, path, epochsFormatVersion, trimmed.encode())
   const read = new Set<string>()
   left.fault = (operation, file) => {
     if (operation === 'read') read.add(file)
