@@ -8,6 +8,7 @@ import { EventLoopTurns } from '../client/consumer/event-loop-turns.ts'
 import { Lifecycle } from '../client/lifecycle.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
 import { sleep } from '../client/timers.ts'
+import { warnOnce } from '../client/warnings.ts'
 import {
   checkedCount,
   checkedDuration,
@@ -38,9 +39,9 @@ export interface Serializer<T> {
 export interface TaskRun {
   readonly job: Job
   /**
-   * Aborted when the handler should end: it has timed out, the job is lost, or the timeout of a stop has expired. If
-   * the handler has taken the signal, returning after the abort counts as throwing its reason. A handler that has done
-   * its work nevertheless calls `queue.complete(job)`.
+   * Aborted when the handler should end: it has timed out, the job is lost, or the timeout of a stop has expired. A
+   * handler that ends with its work undone must throw, for example with `signal.throwIfAborted()`: returning after its
+   * own timeout completes the job.
    */
   readonly signal: AbortSignal
   /**
@@ -65,9 +66,9 @@ export interface TaskOptions<T, Result = unknown> {
   /** The topic of the task's jobs in the queue. */
   readonly topic: string
   /**
-   * Processes one job. The job is complete when the handler returns, unless its `signal` has ended it. It is retried
-   * later if the handler throws, or buried at once for a {@link PermanentError}. A crash can also repeat a job, so the
-   * handler must be safe to run twice.
+   * Processes one job. The job is complete when the handler returns. It is retried later if the handler throws, or
+   * buried at once for a {@link PermanentError}. A crash or the timeout of a stop can also repeat a job, so the handler
+   * must be safe to run twice.
    *
    * If the job was put with `keep` or is a child in a flow, the return value is stored as JSON of at most 64 KiB. If
    * that fails, `onError` is called, and the job completes with `isResultDropped`.
@@ -112,6 +113,9 @@ const backOffMsMax = 3_600_000
 const outageBackOff: BackOff = { firstMs: 500, msMax: 5000 }
 /** The delay for a suspect (see isolation.ts) that arrives during another suspect's long run, or during a rest. */
 const suspectDelayMs = 5000
+/** Some programs use the timeout as a time budget, so returning after it must still complete the job. */
+const returnedLate = "a task's handler has returned after its timeout, which completes its job; " +
+  'to have the job retried, throw, for example with signal.throwIfAborted()'
 
 /**
  * A kind of job, with the handler that processes it.
@@ -339,13 +343,9 @@ export class Task<T, Result = unknown> {
   async #handle (reservation: Reservation): Promise<Outcome> {
     const { job: stored, signal } = reservation
     const job = { ...stored, attempts: stored.attempts + this.#access.releases.of(stored.id) }
-    let hasSignal = false
     const run: TaskRun = {
       job,
-      get signal () {
-        hasSignal = true
-        return signal
-      },
+      signal,
       postpone: delay => this.#postpone(job, delay),
       progress: progress => reservation.report(progress, error => this.#report(error, job)),
       children: () => this.#children(job)
@@ -354,9 +354,11 @@ export class Task<T, Result = unknown> {
     const call = (): unknown => this.#handler(this.#valueOf(job), run)
     try {
       const result = await reservation.run(() => currentHandler.run(handler, call), this.#timeoutMs)
-      // A handler that can see the abort, through its signal or `queue.cut`, may have returned with its work undone.
-      // Any other handler is merely late.
-      if ((hasSignal || reservation.isCut) && !reservation.hasOutcome) signal.throwIfAborted()
+      if (signal.aborted && !reservation.hasOutcome) {
+        // The handler may have returned with its work undone. A stop costs no attempt, so the job simply runs again.
+        if (reservation.isCut) throw signal.reason
+        if ((signal.reason as RingMQError).code === 'TIMEOUT') warnOnce(returnedLate)
+      }
       // Other jobs' results are not even serialized: handlers may return anything, such as a connection.
       return job.keepsResult === true ? this.#completion(job, result) : { to: 'deleted' }
     } catch (error) {

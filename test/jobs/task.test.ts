@@ -158,32 +158,23 @@ t.test('a handler is told to end when its time is over', async t => {
   t.strictSame(errors, ['TIMEOUT'])
 })
 
-t.test('a handler that returns at its timeout has failed, unless it has finished its job itself', async t => {
+t.test('a handler that returns at its timeout completes its job with a warning, and one that throws fails', async t => {
+  const warnings = t.capture(process, 'emitWarning', () => {})
   await using queue = await new JobQueue().start()
-  const errors: string[] = []
   const task = new Task<boolean>(queue, {
     topic: 'a',
-    handler: async (isComplete, { job, signal }) => {
+    handler: async (throws, { signal }) => {
       await once(signal, 'abort')
-      if (isComplete) await queue.complete(job)
+      if (throws) signal.throwIfAborted()
     },
     retries: 0,
     timeout: '1ms',
-    onError: error => errors.push(codeOf(error))
+    onError: () => {}
   })
   task.start()
-  t.match(await task.waitFor(await task.put(false, { keep: '1m' })), { state: 'buried', error: /took longer/ })
-  t.match(await task.waitFor(await task.put(true, { keep: '1m' })), { state: 'done' })
-  await task.stop()
-  t.strictSame(errors, ['TIMEOUT'])
-})
-
-t.test('a handler that never takes its signal and finishes late does not run again', async t => {
-  await using queue = await new JobQueue().start()
-  const handler = async (): Promise<string> => await new Promise(resolve => setTimeout(resolve, 20, 'late'))
-  const task = new Task<void, string>(queue, { topic: 'a', handler, retries: 0, timeout: '1ms' })
-  task.start()
-  t.strictSame(await task.waitFor(await task.put(undefined, { keep: '1m' })), { state: 'done', result: 'late' })
+  t.match(await task.waitFor(await task.put(true, { keep: '1m' })), { state: 'buried', error: /took longer/ })
+  t.match(await task.waitFor(await task.put(false, { keep: '1m' })), { state: 'done' })
+  t.match(warnings(), [{ args: [/returned after its timeout/] }])
 })
 
 t.test('handlers that return at the timeout of a stop have their jobs released', async t => {
