@@ -140,10 +140,10 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/disk/private-folder.ts',
     'src/base/logging/log-file.ts'
   ],
-  ioredis: ['src/jobs/redis-connection.ts'],
+  ioredis: ['src/jobs/redis/connection.ts'],
   '@opentelemetry/api': ['src/client/tracing/spans.ts'],
-  mysql2: ['src/jobs/mysql-connection.ts'],
-  'node:sqlite': ['src/jobs/sqlite-file.ts'],
+  mysql2: ['src/jobs/mysql/connection.ts'],
+  'node:sqlite': ['src/jobs/sqlite/file.ts'],
   'node:net': [
     'src/net/',
     'src/client/cluster/connection.ts',

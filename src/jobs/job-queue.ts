@@ -30,7 +30,7 @@ import {
 import { HeldJobs } from './held-jobs.ts'
 import type { Job } from './job.ts'
 import type { ChildStatus, JobStatus, WaitForOptions } from './job-status.ts'
-import { MemoryStorage } from './memory-storage.ts'
+import { MemoryStorage } from './memory/storage.ts'
 import { ReleaseCounts } from './release-counts.ts'
 import { StatusWaiters } from './status-waiters.ts'
 import { giveBackMsMax, givenBack, reactMsMax, untilStopped, within } from './stopping.ts'

@@ -1,8 +1,8 @@
 /** Puts and does jobs until it is killed, and says each step: `put ID`, `got ID`, `deleting ID`, `deleted ID`. */
 import { writeSync } from 'node:fs'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
-import { MySQLStorage } from '../../src/jobs/mysql-storage.ts'
-import { SQLiteStorage } from '../../src/jobs/sqlite-storage.ts'
+import { MySQLStorage } from '../../src/jobs/mysql/storage.ts'
+import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
 
 const place = process.argv[2]!
 const storage = place.startsWith('mysql:') ? new MySQLStorage({ url: place }) : new SQLiteStorage({ path: place })

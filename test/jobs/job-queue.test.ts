@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import t from 'tap'
 import type { Job } from '../../src/jobs/job.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
-import { MemoryStorage } from '../../src/jobs/memory-storage.ts'
-import { SQLiteStorage } from '../../src/jobs/sqlite-storage.ts'
+import { MemoryStorage } from '../../src/jobs/memory/storage.ts'
+import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
 const start = async (): Promise<JobQueue> => await new JobQueue().start()

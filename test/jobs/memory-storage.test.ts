@@ -1,5 +1,5 @@
 import t from 'tap'
-import { MemoryStorage } from '../../src/jobs/memory-storage.ts'
+import { MemoryStorage } from '../../src/jobs/memory/storage.ts'
 import { conformance } from './conformance.ts'
 import { allFeatures, featureConformance } from './features/conformance.ts'
 import type { FeatureSubject } from './features/kit.ts'

@@ -9,7 +9,7 @@ import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { Test } from 'tap'
-import { MySQLDatabase } from '../../src/jobs/mysql-database.ts'
+import { MySQLDatabase } from '../../src/jobs/mysql/database.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { until } from '../until.ts'
 

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline'
 import t, { type Test } from 'tap'
 import type { RingMQError } from '../../src/client/errors/error.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
-import { MySQLStorage } from '../../src/jobs/mysql-storage.ts'
+import { MySQLStorage } from '../../src/jobs/mysql/storage.ts'
 import type { StoredJob } from '../../src/jobs/storage.ts'
 import { OutageProxy } from '../client/outage-kit.ts'
 import { until } from '../until.ts'
@@ -266,7 +266,7 @@ t.test('MariaDB', options, async t => {
 
   t.test('a server that hangs does not keep a program alive that has closed its storage', async t => {
     const program = `
-      import { MySQLStorage } from '${import.meta.resolve('../../src/jobs/mysql-storage.ts')}'
+      import { MySQLStorage } from '${import.meta.resolve('../../src/jobs/mysql/storage.ts')}'
       const storage = new MySQLStorage({ url: '${server.url}' })
       await storage.open()
       console.log('open')

@@ -1,7 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import t from 'tap'
-import { RedisStorage } from '../../src/jobs/redis-storage.ts'
+import { RedisStorage } from '../../src/jobs/redis/storage.ts'
 import { until } from '../until.ts'
 import { conformance } from './conformance.ts'
 import { newJob } from './kit.ts'

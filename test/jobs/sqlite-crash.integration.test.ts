@@ -9,7 +9,7 @@ import { createInterface } from 'node:readline'
 import t from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
 import { seededRandom } from '../../src/base/prng.ts'
-import { SQLiteStorage } from '../../src/jobs/sqlite-storage.ts'
+import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
 import { firstSeed } from '../seeds.ts'
 import { claim } from './kit.ts'
 

@@ -1,7 +1,7 @@
 import { DatabaseSync } from 'node:sqlite'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { SQLiteStorage } from '../../src/jobs/sqlite-storage.ts'
+import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
 import { conformance } from './conformance.ts'
 import { allFeatures, featureConformance } from './features/conformance.ts'
 import { end, type FeatureSubject, hourMs, resultOf, take } from './features/kit.ts'

@@ -1,7 +1,7 @@
 /** Tests of results and flows for the storages that several programs use at once. */
 import { isDeepStrictEqual } from 'node:util'
 import type { Test } from 'tap'
-import { MemoryStorage } from '../../../src/jobs/memory-storage.ts'
+import { MemoryStorage } from '../../../src/jobs/memory/storage.ts'
 import type { NewFlowJob } from '../../../src/jobs/storage-features.ts'
 import type { Outcome } from '../../../src/jobs/storage.ts'
 import fc from '../../properties.ts'

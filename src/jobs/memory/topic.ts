@@ -1,0 +1,195 @@
+/** The jobs of one topic in memory, ordered by state and by key. */
+import { Heap, type HeapItem, isBefore } from '../../base/collections/heap.ts'
+import type { Lane } from '../fair-claim.ts'
+import type { JobNode, NodeState } from '../flow-rules.ts'
+import type { JobCounts, JobState } from '../storage.ts'
+
+/** The fields that only some jobs have. In them, 0 and the empty text mean none. */
+export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
+  readonly key: string
+  children: number[] | undefined
+  unfinishedChildren: number
+  buriedDescendants: number
+  lastError: string
+  progress: Buffer | undefined
+  isResultDropped: boolean
+  /** Whether a schedule has put the job. */
+  isRun: boolean
+  /** Set once the job is finished and unpinned. Its rank is the time when the job finished. */
+  age: HeapItem | undefined
+}
+
+export interface Row {
+  readonly id: number
+  readonly topic: MemoryTopic
+  /** A finished job has its result here. */
+  body: Buffer
+  readonly ttrMs: number
+  readonly uniqueId: string | undefined
+  priority: number
+  attempts: number
+  crashes: number
+  /** The token of the reservation, or undefined in every other state. */
+  token: string | undefined
+  state: NodeState
+  /**
+   * The heap's sort key: the priority of a ready job, 0 for a buried job, and otherwise the end of the delay, of the
+   * reservation, or of the time for which the result is kept.
+   */
+  rank: number
+  place: number
+  extras: Extras | undefined
+}
+
+/** The ready jobs of a key. Its rank is their first priority, and its id the turn in which it was last served. */
+interface KeyLane extends HeapItem {
+  id: number
+  readonly key: string
+  readonly jobs: Heap<Row>
+}
+
+/** It exists from the topic's first job with a key. */
+interface Keys {
+  readonly lanes: Map<string, KeyLane>
+  readonly order: Heap<KeyLane>
+  readonly reserved: Map<string, number>
+  readyCount: number
+  turn: number
+  keylessTurn: number
+}
+
+export class MemoryTopic {
+  readonly name: string
+  /** Ready jobs with a key are in their lanes instead. */
+  readonly heaps: Readonly<Record<JobState, Heap<Row>>> = {
+    delayed: new Heap(),
+    ready: new Heap(),
+    reserved: new Heap(),
+    buried: new Heap()
+  }
+  readonly byUniqueId = new Map<string, Row>()
+  /** It includes finished jobs. */
+  rowCount = 0
+  #blocked = 0
+  #failed = 0
+  #keys: Keys | undefined
+
+  constructor (name: string) {
+    this.name = name
+  }
+
+  get hasLanes (): boolean {
+    return this.#keys !== undefined && this.#keys.readyCount > 0
+  }
+
+  get counts (): JobCounts {
+    const { delayed, ready, reserved, buried } = this.heaps
+    return {
+      delayed: delayed.count,
+      ready: ready.count + (this.#keys?.readyCount ?? 0),
+      reserved: reserved.count,
+      buried: buried.count,
+      ...this.#blocked > 0 && { blocked: this.#blocked },
+      ...this.#failed > 0 && { failed: this.#failed }
+    }
+  }
+
+  /** A row's state, rank and counters may change only between {@link remove} and this call. */
+  add (row: Row): void {
+    if (row.extras === undefined) this.heaps[row.state as JobState].add(row)
+    else this.#place(row, row.extras, 1)
+  }
+
+  remove (row: Row): void {
+    if (row.extras === undefined) this.heaps[row.state as JobState].remove(row)
+    else this.#place(row, row.extras, -1)
+  }
+
+  first (state: JobState, count: number): Row[] {
+    const lanes = state === 'ready' ? this.#keys?.order.inOrder().take(count).map(({ jobs }) => jobs) ?? [] : []
+    const rows = [this.heaps[state], ...lanes].flatMap(heap => heap.inOrder().take(count).toArray())
+    return rows.sort((a, b) => isBefore(a, b) ? -1 : 1).slice(0, count)
+  }
+
+  reservedByKey (): Map<string, number> {
+    const reserved = new Map(this.#keys?.reserved)
+    return reserved.set('', reserved.values().reduce((keyless, count) => keyless - count, this.heaps.reserved.count))
+  }
+
+  *lanes (): Generator<Lane> {
+    const { first } = this.heaps.ready
+    if (first !== undefined) yield { key: '', priority: first.rank, served: this.#keys?.keylessTurn ?? 0 }
+    for (const { key, rank, id } of this.#keys?.order.inOrder() ?? []) {
+      yield { key, priority: rank, served: id }
+    }
+  }
+
+  head (key: string): Row | undefined {
+    return key === '' ? this.heaps.ready.first : this.#keys?.lanes.get(key)?.jobs.first
+  }
+
+  /** Moves a key behind the others. */
+  serve (key: string): void {
+    const keys = this.#keys
+    if (keys === undefined) return
+    if (key === '') keys.keylessTurn = ++keys.turn
+    const lane = keys.lanes.get(key)
+    if (lane === undefined) return
+    keys.order.remove(lane)
+    lane.id = ++keys.turn
+    keys.order.add(lane)
+  }
+
+  #place (row: Row, { key, buriedDescendants }: Extras, change: 1 | -1): void {
+    switch (row.state) {
+      case 'done':
+      case 'failed':
+      case 'cancelled':
+        return
+      case 'blocked':
+        this.#blocked += change
+        if (buriedDescendants > 0) this.#failed += change
+        return
+      case 'ready':
+        if (key !== '') return this.#placeInLane(row, key, change)
+        break
+      case 'reserved':
+        if (key !== '') this.#countReserved(key, change)
+        break
+      case 'delayed':
+      case 'buried':
+    }
+    if (change === 1) this.heaps[row.state].add(row)
+    else this.heaps[row.state].remove(row)
+  }
+
+  #placeInLane (row: Row, key: string, change: 1 | -1): void {
+    const keys = this.#keys ??= {
+      lanes: new Map(),
+      order: new Heap(),
+      reserved: new Map(),
+      readyCount: 0,
+      turn: 0,
+      keylessTurn: 0
+    }
+    let lane: KeyLane | undefined = keys.lanes.get(key)
+    if (lane === undefined) keys.lanes.set(key, lane = { id: ++keys.turn, key, rank: 0, place: 0, jobs: new Heap() })
+    else keys.order.remove(lane)
+    if (change === 1) lane.jobs.add(row)
+    else lane.jobs.remove(row)
+    keys.readyCount += change
+    if (lane.jobs.first === undefined) {
+      keys.lanes.delete(key)
+    } else {
+      lane.rank = lane.jobs.first.rank
+      keys.order.add(lane)
+    }
+  }
+
+  #countReserved (key: string, change: 1 | -1): void {
+    const { reserved } = this.#keys!
+    const count = (reserved.get(key) ?? 0) + change
+    if (count === 0) reserved.delete(key)
+    else reserved.set(key, count)
+  }
+}

@@ -1,0 +1,146 @@
+/**
+ * One connection to MySQL or MariaDB, on which every step has a deadline. The timeouts of mysql2 do not cover the
+ * handshake, and fire after a blocked event loop although the response has arrived.
+ */
+import { systemClock } from '../../base/clock.ts'
+import { startDeadline } from '../../client/deadlines.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+
+/** Text is passed as bytes, so that no character set or SQL mode of the server can change it. */
+export type Value = number | Buffer | null | readonly Value[]
+export type Row = Readonly<Record<string, unknown>>
+export interface Result {
+  /** The first id that the statement generated. */
+  readonly insertId: number
+  /** Includes matched rows that already had the new values. */
+  readonly affectedRows: number
+}
+
+export interface Session {
+  rows(sql: string, values?: readonly Value[]): Promise<Row[]>
+  run(sql: string, values?: readonly Value[]): Promise<Result>
+  /** Like `run`, for values of many megabytes. They are sent in binary, not as text of twice the size. */
+  runLarge(sql: string, values: readonly Value[]): Promise<Result>
+}
+
+export interface ConnectionOptions {
+  readonly url: string
+  readonly ssl: object | undefined
+  /** How long the server may take for one response. */
+  readonly timeoutMs: number
+}
+
+type Done = (error: Error | null, result?: unknown) => void
+
+/**
+ * The part of mysql2 that this module uses. Users install mysql2 themselves, so other storages must not need its types.
+ */
+interface Driver {
+  readonly stream: { destroy(): void, unref(): void }
+  on(event: 'error', listener: (error: Error) => void): void
+  connect(done: Done): void
+  query(sql: string, values: readonly Value[], done: Done): void
+  execute(sql: string, values: readonly Value[], done: Done): void
+  end(done: Done): void
+  destroy(): void
+}
+export interface MySQL2 {
+  createConnection(options: object): Driver
+}
+
+/**
+ * READ COMMITTED: statements lock the rows that they find, and no gaps between them. The server ends a connection that
+ * is silent for `wait_timeout` seconds: a program that hangs within a claim would keep its rows locked for hours. A
+ * statement that waits for a table's lock blocks all later ones, so it gives up after `lock_wait_timeout` seconds.
+ */
+const settings = [
+  'SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED',
+  'SET SESSION autocommit = 1, innodb_lock_wait_timeout = 2, lock_wait_timeout = 1, wait_timeout = 60'
+]
+/**
+ * The client closes an idle connection before the server does, so that no call uses a connection that is just closing.
+ */
+const idleMsMax = 30_000
+
+export class MySQLConnection implements Session {
+  readonly #driver: Driver
+  readonly #timeoutMs: number
+  /** Why the connection has ended. */
+  #problem: Error | undefined
+  #failStep: (error: Error) => void = () => {}
+  #idleTimer: NodeJS.Timeout | undefined
+
+  /** Must be followed by {@link prepare}. */
+  constructor (mysql2: MySQL2, { url, ssl, timeoutMs }: ConnectionOptions) {
+    this.#timeoutMs = timeoutMs
+    const tls = ssl === undefined ? {} : { ssl }
+    this.#driver = mysql2.createConnection({ uri: url, connectTimeout: 0, flags: ['FOUND_ROWS'], ...tls })
+    this.#driver.on('error', error => this.destroy(error))
+  }
+
+  get isOpen (): boolean {
+    return this.#problem === undefined
+  }
+
+  async prepare (): Promise<void> {
+    await this.#step(done => this.#driver.connect(done))
+    for (const sql of settings) await this.run(sql)
+  }
+
+  async rows (sql: string, values: readonly Value[] = []): Promise<Row[]> {
+    return await this.#step(done => this.#driver.query(sql, values, done)) as Row[]
+  }
+
+  async run (sql: string, values: readonly Value[] = []): Promise<Result> {
+    return await this.#step(done => this.#driver.query(sql, values, done)) as Result
+  }
+
+  async runLarge (sql: string, values: readonly Value[]): Promise<Result> {
+    return await this.#step(done => this.#driver.execute(sql, values, done)) as Result
+  }
+
+  /** Closes an idle connection gracefully. A hung server does not respond, and must not keep this process alive. */
+  end (): void {
+    if (!this.isOpen) return
+    this.#problem = new RingMQError('CLOSED', 'the connection to the database was closed')
+    this.#driver.end(() => this.#driver.stream.destroy())
+    this.#driver.stream.unref()
+  }
+
+  /** Closes the socket at once, and fails the step in flight. The server rolls back what was not committed. */
+  destroy (problem: Error): void {
+    this.#problem ??= problem
+    this.#driver.destroy()
+    this.#driver.stream.destroy()
+    this.#failStep(problem)
+  }
+
+  async #step (begin: (done: Done) => void): Promise<unknown> {
+    if (this.#problem !== undefined) throw this.#problem
+    const { promise, resolve, reject } = Promise.withResolvers()
+    this.#failStep = reject
+    clearTimeout(this.#idleTimer)
+    const cancel = startDeadline(systemClock.monotonicMs() + this.#timeoutMs, () => {
+      const message = `the database: no response within ${this.#timeoutMs} ms`
+      this.destroy(new RingMQError('UNAVAILABLE', message, { canRetry: true }))
+    })
+    try {
+      begin((error, result) => error ? reject(error) : resolve(result))
+      return await promise
+    } finally {
+      cancel()
+      if (this.isOpen) this.#idleTimer = setTimeout(() => this.end(), idleMsMax).unref()
+    }
+  }
+}
+
+export async function loadMySQL2 (): Promise<MySQL2> {
+  try {
+    // A bundled program loads the package from beside its bundle.
+    return await import(/* webpackIgnore: true */ 'mysql2' as string) as MySQL2
+  } catch (error) {
+    throw new RingMQError('STORAGE_FAILED', 'MySQLStorage needs the package mysql2: npm install mysql2', {
+      cause: error
+    })
+  }
+}

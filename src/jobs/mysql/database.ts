@@ -1,0 +1,173 @@
+/**
+ * A pool of connections to MySQL or MariaDB. Work that certainly had no effect is retried for a while, such as after a
+ * deadlock or when the connection was lost before the commit. If the response to a commit is lost, the outcome is
+ * unknown and the caller gets an error.
+ */
+import { type InTime, isRetriable, retrying } from '../../client/deadlines.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import { isCertificateProblem, messageOf } from '../connection-problems.ts'
+import {
+  type ConnectionOptions,
+  loadMySQL2,
+  type MySQL2,
+  MySQLConnection,
+  type Result,
+  type Row,
+  type Session,
+  type Value
+} from './connection.ts'
+
+/** The errors of a read-only server, such as after a failover. */
+const readOnlyErrors: ReadonlySet<number> = new Set([1290, 1792, 1836])
+/** The errors with which the server rejects a statement that had no effect and may succeed later. */
+const rejectionCodes: ReadonlySet<number> = new Set([
+  1205,
+  1213, // lock wait timeout, deadlock
+  1062, // another program has just put a job with the same unique id
+  ...readOnlyErrors
+])
+const transientErrors: ReadonlySet<number> = new Set([
+  1040,
+  1203,
+  1226, // too many connections, in total or for this user
+  1053,
+  1927,
+  4031, // the server is shutting down, or is closing this connection
+  ...rejectionCodes
+])
+/** The errors for a full disk and a full table. */
+const fullErrors: ReadonlySet<number> = new Set([1021, 1114])
+
+type Work<T> = (session: Session, onCommit: () => void) => Promise<T>
+
+/** Each call in flight has a connection of its own, so the caller limits their number. */
+export class MySQLDatabase {
+  readonly #options: ConnectionOptions
+  readonly #busy = new Set<MySQLConnection>()
+  readonly #idle: MySQLConnection[] = []
+  /** Undefined while the database is closed. */
+  #mysql2: MySQL2 | undefined
+
+  constructor (options: ConnectionOptions) {
+    this.#options = options
+  }
+
+  /** @throws RingMQError  if the database is unreachable or too old */
+  async open (): Promise<void> {
+    this.#mysql2 = await loadMySQL2()
+    try {
+      const [row] = await this.#request(async session => await session.rows('SELECT VERSION() AS version'), 0)
+      const version = String(row!['version'])
+      const [major = 0, minor = 0] = version.split('.').map(Number)
+      const isNew = /mariadb/i.test(version) ? major > 10 || (major === 10 && minor >= 6) : major >= 8
+      if (!isNew) {
+        throw new RingMQError(
+          'STORAGE_FAILED',
+          `the database has version ${version}, which is too old: jobs need MySQL 8 or MariaDB 10.6`
+        )
+      }
+    } catch (error) {
+      await this.close()
+      throw error
+    }
+  }
+
+  async close (): Promise<void> {
+    this.#mysql2 = undefined
+    for (const connection of this.#idle.splice(0)) connection.end()
+    for (const connection of this.#busy) connection.destroy(closedError())
+  }
+
+  async rows (sql: string, values: readonly Value[] = []): Promise<Row[]> {
+    return await this.#request(async session => await session.rows(sql, values))
+  }
+
+  /** Runs a single statement that changes something. */
+  async run (sql: string, values: readonly Value[] = []): Promise<Result> {
+    return await this.#request(async (session, onCommit) => {
+      onCommit()
+      return await session.run(sql, values)
+    })
+  }
+
+  /** Like {@link run}, without retries. */
+  async runOnce (sql: string): Promise<Result> {
+    return await this.#request(async session => await session.run(sql), 0)
+  }
+
+  /** Runs `work` in a transaction. It may be retried from the beginning, so it must have no other side effects. */
+  async transact<T> (work: (session: Session) => Promise<T>): Promise<T> {
+    return await this.#request(async (session, onCommit) => {
+      await session.run('START TRANSACTION')
+      const result = await work(session)
+      onCommit()
+      await session.run('COMMIT')
+      return result
+    })
+  }
+
+  /** @param work  must call `onCommit` before it sends a statement that cannot be rolled back */
+  async #request<T> (work: Work<T>, retryMs = this.#options.timeoutMs): Promise<T> {
+    let isUndone = true
+    return await retrying(retryMs, async inTime => {
+      isUndone = true
+      try {
+        return await this.#try(async session =>
+          await work(session, () => {
+            isUndone = false
+          }), inTime)
+      } catch (error) {
+        isUndone ||= rejectionCodes.has(errnoOf(error))
+        throw failure(error)
+      }
+    }, error => isUndone && isRetriable(error))
+  }
+
+  /** Makes one attempt. After an error the connection is closed, so that the server rolls back any open transaction. */
+  async #try<T> (work: (session: Session) => Promise<T>, inTime: InTime): Promise<T> {
+    if (this.#mysql2 === undefined) throw closedError()
+    const idle = this.#takeIdle()
+    const connection = idle ?? new MySQLConnection(this.#mysql2, this.#options)
+    this.#busy.add(connection)
+    try {
+      if (idle === undefined) await inTime(connection.prepare())
+      const result = await work(connection)
+      this.#idle.push(connection)
+      return result
+    } catch (error) {
+      // The idle connections lead to the same server, which is gone, silent, or no longer the primary.
+      if (!connection.isOpen || readOnlyErrors.has(errnoOf(error))) {
+        for (const other of this.#idle.splice(0)) other.end()
+      }
+      connection.destroy(error as Error)
+      throw error
+    } finally {
+      this.#busy.delete(connection)
+    }
+  }
+
+  #takeIdle (): MySQLConnection | undefined {
+    let connection = this.#idle.pop()
+    while (connection?.isOpen === false) connection = this.#idle.pop()
+    return connection
+  }
+}
+
+const closedError = (): RingMQError => new RingMQError('CLOSED', 'the connections to the database were closed')
+
+/** Server errors have a positive number, while connection errors have only a code. */
+const errnoOf = (error: unknown): number => (error as { errno?: number }).errno ?? 0
+
+function isTransient (error: unknown): boolean {
+  const { code, fatal } = error as { code?: string, fatal?: boolean }
+  if (errnoOf(error) > 0) return transientErrors.has(errnoOf(error))
+  if (code === 'HANDSHAKE_NO_SSL_SUPPORT' || code === 'AUTH_SWITCH_PLUGIN_ERROR') return false
+  return !isCertificateProblem(error) && (code !== undefined || fatal === true)
+}
+
+function failure (error: unknown): RingMQError {
+  if (error instanceof RingMQError) return error
+  const code = fullErrors.has(errnoOf(error)) ? 'QUEUE_FULL' : isTransient(error) ? 'UNAVAILABLE' : 'STORAGE_FAILED'
+  const canRetry = code !== 'STORAGE_FAILED'
+  return new RingMQError(code, `the database: ${messageOf(error)}`, { canRetry, cause: error })
+}

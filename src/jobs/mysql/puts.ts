@@ -1,0 +1,186 @@
+/** Inserts jobs into MySQL, in as few statements as their sizes and unique ids allow. */
+import { RingMQError } from '../../client/errors/error.ts'
+import type { Session, Value } from './connection.ts'
+import type { MySQLDatabase } from './database.ts'
+import type { Sql } from './moves.ts'
+import { type Kind, type MySQLTables, now } from './tables.ts'
+import type { NewJob } from '../storage.ts'
+
+export interface JobRow extends NewJob {
+  /** Given for the jobs of a flow. */
+  readonly kind?: Kind
+  readonly isBlocked?: boolean
+}
+
+/** A call of `put` that shares its transaction with others. */
+interface Put {
+  readonly jobs: readonly NewJob[]
+  readonly resolve: (ids: number[]) => void
+  readonly reject: (error: unknown) => void
+}
+
+/** Limits the total size of the jobs in one statement, in which each byte takes two characters. */
+const statementBytesMax = 2 ** 20
+/** The size of a job without its body and its topic. */
+const rowBytes = 300
+/**
+ * Larger bodies are stored in two parts, because MariaDB's default packet limit cannot hold 16 MiB plus a statement.
+ */
+export const bodyPartBytesMax = 8 * 2 ** 20
+/** Every server accepts a packet with a body of this size. */
+const smallBodyBytesMax = 64 * 2 ** 10
+/** The bytes that the packet of a large body needs in addition to the body. */
+const packetOverheadBytes = 2048
+
+export class MySQLPuts {
+  readonly #database: MySQLDatabase
+  readonly #tables: MySQLTables
+  readonly #puts: Put[] = []
+
+  constructor (database: MySQLDatabase, tables: MySQLTables) {
+    this.#database = database
+    this.#tables = tables
+  }
+
+  /** Stores jobs. Calls that start in the same microtask share a transaction. */
+  async put (jobs: readonly NewJob[]): Promise<number[]> {
+    return await new Promise((resolve, reject) => {
+      if (this.#puts.push({ jobs, resolve, reject }) === 1) queueMicrotask(() => this.#putAll(this.#puts.splice(0)))
+    })
+  }
+
+  /**
+   * Inserts jobs within a transaction.
+   * @param areNew  whether the caller has found their unique ids free. If one is taken since, the transaction restarts.
+   */
+  async insert (session: Session, jobs: readonly JobRow[], areNew = false): Promise<number[]> {
+    // The ids of one statement are `step` apart, which is more than 1 if several servers accept writes.
+    const [row] = await session.rows(
+      `SELECT @@auto_increment_increment AS step, @@max_allowed_packet AS packet, version FROM ${this.#tables.about}`
+    )
+    this.#tables.noteVersion(row!['version'])
+    const packetBytesMax = Number(row!['packet'])
+    checkBodies(jobs, packetBytesMax)
+    const bytesMax = Math.min(statementBytesMax, packetBytesMax / 4)
+    const ids: number[] = []
+    for (const group of statementsOf(jobs, bytesMax)) {
+      const [{ topic, body, uniqueId }] = group as [JobRow]
+      const known = uniqueId === undefined || areNew ? undefined : await this.holderOf(session, topic, uniqueId)
+      if (known !== undefined) {
+        ids.push(known)
+        continue
+      }
+      const { insertId } = await (body.length > bytesMax
+        ? session.runLarge(...this.#insertion(group))
+        : session.run(...this.#insertion(group)))
+      if (uniqueId !== undefined) await this.checkNoResult(session, topic, uniqueId)
+      if (body.length > bodyPartBytesMax) {
+        await session.runLarge(`UPDATE ${this.#tables.jobs} SET body_rest = ? WHERE id = ?`, [
+          body.subarray(bodyPartBytesMax),
+          insertId
+        ])
+      }
+      for (const index of group.keys()) ids.push(insertId + index * Number(row!['step']))
+    }
+    return ids
+  }
+
+  /** Returns the id of the job or the result that has this unique id. */
+  async holderOf (session: Session, topic: string, uniqueId: string): Promise<number | undefined> {
+    const key = [Buffer.from(topic), Buffer.from(uniqueId)]
+    const job = `SELECT id FROM ${this.#tables.jobs} WHERE topic = ? AND unique_id = ? FOR UPDATE`
+    const [known] = this.#tables.isUpgraded
+      ? await session.rows(`(${job}) UNION ALL (${this.#resultQuery})`, [...key, ...key])
+      : await session.rows(job, key)
+    return known === undefined ? undefined : Number(known['id'])
+  }
+
+  /**
+   * Restarts the transaction if a job with this unique id has finished between the lookup and the insertion. No index
+   * spans jobs and results, but from the insertion on, the new row keeps any other job with the id from existing.
+   */
+  async checkNoResult (session: Session, topic: string, uniqueId: string): Promise<void> {
+    if (!this.#tables.isUpgraded) return
+    if ((await session.rows(this.#resultQuery, [Buffer.from(topic), Buffer.from(uniqueId)])).length === 0) return
+    throw new RingMQError('UNAVAILABLE', 'a job with the same uniqueId has just finished', { canRetry: true })
+  }
+
+  get #resultQuery (): string {
+    return `SELECT id FROM ${this.#tables.results} FORCE INDEX (by_unique_id)
+      WHERE topic = ? AND unique_id = ? AND kept_until_ms > ${now}`
+  }
+
+  /** Stores puts in one transaction. After a permanent error, it bisects them until the put at fault fails alone. */
+  async #putAll (puts: readonly Put[]): Promise<void> {
+    try {
+      const ids = await this.#store(puts.flatMap(({ jobs }) => jobs))
+      let given = 0
+      for (const { jobs, resolve } of puts) resolve(ids.slice(given, given += jobs.length))
+    } catch (error) {
+      if (puts.length > 1 && (error as RingMQError).code === 'STORAGE_FAILED') {
+        await this.#putAll(puts.slice(0, puts.length >> 1))
+        await this.#putAll(puts.slice(puts.length >> 1))
+      } else {
+        for (const { reject } of puts) reject(error)
+      }
+    }
+  }
+
+  async #store (jobs: readonly NewJob[]): Promise<number[]> {
+    if (jobs.length === 1 && !isUnique(jobs[0]!) && jobs[0]!.body.length <= smallBodyBytesMax) {
+      return [(await this.#database.run(...this.#insertion(jobs))).insertId]
+    }
+    return await this.#database.transact(async session => await this.insert(session, jobs))
+  }
+
+  /** Names the added columns only if the jobs need them, because an older table may lack them. */
+  #insertion (jobs: readonly JobRow[]): Sql {
+    const hasUniqueId = isUnique(jobs[0]!)
+    const hasKinds = jobs.some(job => kindOf(job) !== undefined)
+    const values: Value[] = []
+    const rows = jobs.map(job => {
+      const { topic, body, priority, delayMs, ttrMs, uniqueId, keepMs = 0, isBlocked } = job
+      const state = isBlocked === true ? 'blocked' : delayMs > 0 ? 'delayed' : 'ready'
+      const key = state === 'ready' ? priority : delayMs
+      values.push(Buffer.from(topic), key, priority, ttrMs, delayMs, body.subarray(0, bodyPartBytesMax))
+      if (hasUniqueId) values.push(Buffer.from(uniqueId!))
+      const kind = kindOf(job)
+      if (kind !== undefined) values.push(keepMs)
+      const more = (hasUniqueId ? ', ?' : '') + (kind !== undefined ? `, '${kind}', ?` : hasKinds ? ', NULL, NULL' : '')
+      return `(?, '${state}', ${state === 'ready' ? '?' : `${now} + ?`}, ?, ?, ?, ?${more})`
+    })
+    const columns = `topic, state, sort_key, priority, ttr_ms, wait_ms, body${hasUniqueId ? ', unique_id' : ''}`
+    return [
+      `INSERT INTO ${this.#tables.jobs} (${columns}${hasKinds ? ', kind, keep_ms' : ''}) VALUES ${rows.join()}`,
+      values
+    ]
+  }
+}
+
+const isUnique = ({ uniqueId }: NewJob): boolean => uniqueId !== undefined
+
+const kindOf = ({ kind, keepMs }: JobRow): Kind | undefined => kind ?? (keepMs === undefined ? undefined : 'kept')
+
+/** The server would close the connection in the middle of a packet that is too large, which looks like an outage. */
+export function checkBodies (jobs: ReadonlyArray<Pick<NewJob, 'body'>>, packetBytesMax: number): void {
+  const job = jobs.find(({ body }) => Math.min(body.length, bodyPartBytesMax) + packetOverheadBytes > packetBytesMax)
+  if (job === undefined) return
+  const limit = `the database's max_allowed_packet of ${packetBytesMax}`
+  throw new RingMQError('STORAGE_FAILED', `a job of ${job.body.length} bytes is too large for ${limit}`)
+}
+
+/** Groups jobs into statements. A job with a large body or a unique id gets a statement of its own. */
+function statementsOf (jobs: readonly JobRow[], bytesMax: number): JobRow[][] {
+  const groups: JobRow[][] = []
+  let bytes = Infinity
+  for (const job of jobs) {
+    const jobBytes = isUnique(job) ? Infinity : rowBytes + Buffer.byteLength(job.topic) + job.body.length
+    bytes += jobBytes
+    if (bytes > bytesMax) {
+      groups.push([])
+      bytes = jobBytes
+    }
+    groups.at(-1)!.push(job)
+  }
+  return groups
+}

@@ -1,0 +1,139 @@
+/**
+ * Stores the finished jobs of MySQL in a table of their own, within the budget. Sweeps remove expired results, and so
+ * does each new result, so that they stay bounded while no worker runs. A result that its flow still needs counts only
+ * with its bytes, because dropping it would not free its row.
+ *
+ * The totals are spread over several rows, or all completions would wait for each other's commit. Completions that run
+ * at once do not see each other, so each may exceed the budget by its own result.
+ */
+import { resultsBytesMax, resultsMax } from '../bounds.ts'
+import type { Session } from './connection.ts'
+import type { MySQLDatabase } from './database.ts'
+import { type MySQLTables, now } from './tables.ts'
+import { sweepJobsMax } from '../storage.ts'
+
+/** How jobs finish. Only a single job can have a result or an error. */
+export interface Ending {
+  readonly state: 'done' | 'failed' | 'cancelled'
+  readonly result?: Buffer | undefined
+  readonly isResultDropped?: boolean | undefined
+  readonly error?: string | undefined
+}
+
+interface Amount {
+  results: number
+  bytes: number
+}
+
+const totalsSlots = 16
+/** How many results each attempt to make space looks at. The first attempt nearly always suffices. */
+const evictionSteps = [16, 1000, 10_000]
+/** A completion leaves results that have just expired to the sweeps, which remove many in one statement. */
+const sweepLagMs = 5000
+
+export class MySQLResults {
+  /** An expression for the first expiry, or NULL. */
+  readonly nextExpiry: string
+  readonly #database: MySQLDatabase
+  readonly #tables: MySQLTables
+
+  constructor (database: MySQLDatabase, tables: MySQLTables) {
+    this.#database = database
+    this.#tables = tables
+    this.nextExpiry = `(SELECT MIN(expires_ms) FROM ${tables.results})`
+  }
+
+  /**
+   * Replaces locked jobs with their results. It must be the transaction's last step, because it locks the totals.
+   *
+   * @param released  the jobs of a flow whose results may expire from now on; undefined if the job is in no flow
+   */
+  async store (session: Session, ids: readonly number[], ending: Ending, released?: readonly number[]): Promise<void> {
+    const { jobs, results, totals } = this.#tables
+    const [row] = await session.rows(`
+      SELECT SUM(results) AS results, SUM(bytes) AS bytes, ${this.nextExpiry} < ${now} - ${sweepLagMs} AS is_unswept
+      FROM ${totals}`)
+    const excess = {
+      results: Number(row!['results']) + (released ?? ids).length - resultsMax,
+      bytes: Number(row!['bytes']) + (ending.result?.length ?? 0) - resultsBytesMax
+    }
+    const freed = exceeds(excess, nothing) || Number(row!['is_unswept']) === 1
+      ? await this.#free(session, excess)
+      : nothing
+    const hasResult = ending.result !== undefined && ending.result.length > 0
+    const result = hasResult && !exceeds(excess, freed) ? ending.result : null
+    const isDropped = ending.isResultDropped === true || (hasResult && result === null)
+    const error = ending.error === undefined ? null : Buffer.from(ending.error)
+    const uniqueId = ending.state === 'cancelled' ? 'NULL' : 'unique_id'
+    let { affectedRows: expiring } = await session.run(
+      `
+      INSERT INTO ${results}
+        (id, topic, unique_id, outcome, result, is_dropped, last_error, bytes, kept_until_ms, expires_ms, released_ms)
+      SELECT id, topic, ${uniqueId}, '${ending.state}', ?, ?, ${
+        ending.state === 'failed' ? 'COALESCE(?, last_error)' : '?'
+      },
+        ?, ${now} + keep_ms, ${released === undefined ? `${now} + keep_ms, ${now}` : 'NULL, NULL'}
+      FROM ${jobs} FORCE INDEX (PRIMARY) WHERE id IN (?)`,
+      [result, Number(isDropped), error, result?.length ?? 0, ids]
+    )
+    await session.run(`DELETE ${jobs} FROM ${jobs} FORCE INDEX (PRIMARY) WHERE id IN (?)`, [ids])
+    if (released !== undefined) expiring = await this.#release(session, released)
+    const added = { results: expiring - freed.results, bytes: (result?.length ?? 0) - freed.bytes }
+    await this.#count(session, ids[0]! % totalsSlots, added)
+  }
+
+  /** Removes expired results of any topic, because a topic may have no worker any more. */
+  async removeExpired (): Promise<void> {
+    await this.#database.transact(async session => {
+      const freed = await this.#free(session, nothing)
+      if (freed.results > 0) await this.#count(session, 0, { results: -freed.results, bytes: -freed.bytes })
+    })
+  }
+
+  /** Lets the results of a flow expire. @returns how many had been needed until now */
+  async #release (session: Session, ids: readonly number[]): Promise<number> {
+    if (ids.length === 0) return 0
+    const sql = `UPDATE ${this.#tables.results} FORCE INDEX (PRIMARY)
+      SET expires_ms = kept_until_ms, released_ms = ${now} WHERE id IN (?) AND expires_ms IS NULL`
+    return (await session.run(sql, [ids])).affectedRows
+  }
+
+  /** Removes results that have expired, and then the oldest until `excess` is freed. */
+  async #free (session: Session, excess: Amount): Promise<Amount> {
+    const { results } = this.#tables
+    const freed = { results: 0, bytes: 0 }
+    const remove = async (choice: string, isNeeded: () => boolean): Promise<number> => {
+      const ids: number[] = []
+      for (const row of await session.rows(`SELECT id, bytes FROM ${results} ${choice} FOR UPDATE SKIP LOCKED`)) {
+        if (!isNeeded()) break
+        ids.push(Number(row['id']))
+        freed.results++
+        freed.bytes += Number(row['bytes'])
+      }
+      if (ids.length > 0) {
+        await session.run(`DELETE ${results} FROM ${results} FORCE INDEX (PRIMARY) WHERE id IN (?)`, [ids])
+      }
+      return ids.length
+    }
+    const expired = `FORCE INDEX (by_expiry) WHERE expires_ms <= ${now} ORDER BY expires_ms LIMIT ${sweepJobsMax}`
+    await remove(expired, () => true)
+    const isOver = (): boolean => exceeds(excess, freed)
+    for (const limit of evictionSteps) {
+      const oldest = `FORCE INDEX (by_age) WHERE released_ms IS NOT NULL ORDER BY released_ms LIMIT ${limit}`
+      if (!isOver() || await remove(oldest, isOver) < limit) break
+    }
+    return freed
+  }
+
+  async #count (session: Session, slot: number, { results, bytes }: Amount): Promise<void> {
+    await session.run(
+      `INSERT INTO ${this.#tables.totals} VALUES (?, ?, ?)
+      ON DUPLICATE KEY UPDATE results = results + ?, bytes = bytes + ?`,
+      [slot, results, bytes, results, bytes]
+    )
+  }
+}
+
+const nothing: Readonly<Amount> = { results: 0, bytes: 0 }
+
+const exceeds = (a: Amount, b: Amount): boolean => a.results > b.results || a.bytes > b.bytes

@@ -1,0 +1,237 @@
+/**
+ * Creates the tables of jobs in MySQL, and adds the columns that tables of older versions lack. Older versions ignore
+ * those columns, so they can share the tables. Other programs may do the same steps at the same time.
+ *
+ * Results, flows and schedules need version 2, because an older program would delete their jobs unnoticed. Their first
+ * use upgrades the tables.
+ */
+import { RingMQError } from '../../client/errors/error.ts'
+import type { MySQLDatabase } from './database.ts'
+
+/** The database's clock, in milliseconds since 1970, whatever the time zone is. */
+export const now = "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)"
+
+/** The schema version. It is incremented only for changes that older versions of the library cannot work with. */
+const version = 2
+
+const stateColumn = "state ENUM('delayed', 'ready', 'reserved', 'buried', 'blocked') CHARACTER SET ascii NOT NULL"
+
+/**
+ * The `kind` of a job that keeps its result or belongs to a flow; a plain job has none. An `orphan` is a reserved child
+ * whose parent was cancelled.
+ */
+export type Kind = 'kept' | 'root' | 'child' | 'orphan'
+
+const additions = {
+  crashes: { clauses: ['crashes INT UNSIGNED NOT NULL DEFAULT 0'], lack: 'crashes count as failures' },
+  unique_id: {
+    clauses: ['unique_id VARBINARY(255)', 'UNIQUE KEY by_unique_id (topic, unique_id)'],
+    lack: 'jobs cannot have a uniqueId'
+  },
+  kind: {
+    clauses: [
+      "kind ENUM('kept', 'root', 'child', 'orphan') CHARACTER SET ascii",
+      'keep_ms BIGINT',
+      'is_run BOOLEAN',
+      'last_error VARBINARY(256)',
+      'progress VARBINARY(1024)'
+    ],
+    lack: 'last errors, progress, results, flows and schedules are not stored'
+  }
+} as const
+
+type AddedColumn = keyof typeof additions
+
+export class MySQLTables {
+  /** The quoted names. */
+  readonly jobs: string
+  readonly about: string
+  readonly results: string
+  readonly totals: string
+  readonly flows: string
+  readonly schedules: string
+  readonly #database: MySQLDatabase
+  /** The types of the columns of jobs, by name. */
+  #columns: ReadonlyMap<string, string> = new Map()
+  #isUpgraded = false
+
+  constructor (database: MySQLDatabase, prefix: string) {
+    this.#database = database
+    this.jobs = `\`${prefix}_jobs\``
+    this.about = `\`${prefix}_about\``
+    this.results = `\`${prefix}_results\``
+    this.totals = `\`${prefix}_totals\``
+    this.flows = `\`${prefix}_flows\``
+    this.schedules = `\`${prefix}_schedules\``
+  }
+
+  /**
+   * Creates or upgrades the tables. If a column cannot be added, for lack of privileges or during a backup, it only
+   * warns, because the program has worked without that column so far.
+   *
+   * @throws RingMQError  STORAGE_FAILED if a newer version has created the tables
+   */
+  async prepare (): Promise<void> {
+    const found = await this.#version() ?? await this.#create()
+    if (found > version) {
+      const tables = `the tables ${this.jobs} and ${this.about}`
+      throw new RingMQError('STORAGE_FAILED', `${tables} were made by a newer version of this library`)
+    }
+    this.noteVersion(found)
+    await this.#readColumns()
+    for (const column of Object.keys(additions) as AddedColumn[]) {
+      await this.add(column).catch((error: Error) => process.emitWarning(error.message, 'RingMQWarning'))
+    }
+  }
+
+  has (column: AddedColumn): boolean {
+    return this.#isUpgraded || this.#columns.has(column)
+  }
+
+  /** Returns assignments for the start of a `SET` clause, or '' while the table lacks their column. */
+  set (column: AddedColumn, assignments: string): string {
+    return this.has(column) ? `${assignments},` : ''
+  }
+
+  /** Whether the tables are known to have version 2. Another program may have upgraded them since. */
+  get isUpgraded (): boolean {
+    return this.#isUpgraded
+  }
+
+  /** Takes the version that a statement has read along with other values. */
+  noteVersion (found: unknown): void {
+    this.#isUpgraded ||= Number(found) >= version
+  }
+
+  /** Whether the tables have version 2 now. */
+  async checkUpgraded (): Promise<boolean> {
+    if (!this.#isUpgraded) this.noteVersion(await this.#version())
+    return this.#isUpgraded
+  }
+
+  /**
+   * Upgrades the tables to version 2. The version changes last, so that a program that finds it also finds all tables.
+   *
+   * @throws RingMQError  if the tables cannot be changed now; the message has the statement that failed
+   */
+  async upgrade (): Promise<void> {
+    if (await this.checkUpgraded()) return
+    for (const column of Object.keys(additions) as AddedColumn[]) await this.add(column)
+    const hasBlocked = this.#columns.get('state')!.includes('blocked')
+    for (const sql of [...hasBlocked ? [] : [`ALTER TABLE ${this.jobs} MODIFY ${stateColumn}`], ...this.#creations()]) {
+      await this.#database.runOnce(sql).catch(({ code, message, canRetry, cause }: RingMQError) => {
+        const need =
+          'the first use of keep, flows or schedules needs the rights CREATE and ALTER, and no running backup'
+        throw new RingMQError(code, `${need}: ${sql.split(/ \(\n| MODIFY/)[0]} (${message})`, { canRetry, cause })
+      })
+    }
+    await this.#database.run(`UPDATE ${this.about} SET version = GREATEST(version, ${version})`)
+    this.#isUpgraded = true
+  }
+
+  /**
+   * @throws RingMQError  if the column is missing and cannot be added now; the message has the statement that adds it
+   */
+  async add (column: AddedColumn): Promise<void> {
+    if (!this.has(column)) await this.#readColumns()
+    if (this.has(column)) return
+    const { clauses, lack } = additions[column]
+    const sql = `ALTER TABLE ${this.jobs} ${clauses.map(clause => `ADD ${clause}`).join(', ')}`
+    const problem = await this.#database.runOnce(sql).then(() => undefined, (error: RingMQError) => error)
+    await this.#readColumns()
+    if (problem === undefined || this.has(column)) return
+    const message = `${lack} until this statement has run: ${sql} (${problem.message})`
+    throw new RingMQError(problem.code, message, { canRetry: problem.canRetry, cause: problem })
+  }
+
+  async #readColumns (): Promise<void> {
+    const rows = await this.#database.rows(`SHOW COLUMNS FROM ${this.jobs}`)
+    this.#columns = new Map(rows.map(row => [String(row['Field']), String(row['Type'])]))
+  }
+
+  /** @returns undefined if there are no tables, or another program has only begun to create them */
+  async #version (): Promise<number | undefined> {
+    try {
+      const [row] = await this.#database.rows(`SELECT version FROM ${this.about}`)
+      return row === undefined ? undefined : Number(row['version'])
+    } catch (error) {
+      if (((error as Error).cause as { code?: string } | undefined)?.code === 'ER_NO_SUCH_TABLE') return undefined
+      throw error
+    }
+  }
+
+  /** Inserts the version row last, so that a program that finds this row also finds all tables. */
+  async #create (): Promise<number> {
+    await this.#database.run(`CREATE TABLE IF NOT EXISTS ${this.jobs} (
+      id BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
+      topic VARBINARY(600) NOT NULL, -- 200 characters of UTF-16
+      ${stateColumn},
+      sort_key BIGINT NOT NULL,
+      priority INT UNSIGNED NOT NULL,
+      attempts INT UNSIGNED NOT NULL DEFAULT 0,
+      ttr_ms BIGINT NOT NULL,
+      wait_ms BIGINT NOT NULL, -- how long the present delay or reservation is in all
+      token VARBINARY(200),
+      body LONGBLOB NOT NULL,
+      body_rest LONGBLOB,
+      ${Object.values(additions).flatMap(({ clauses }) => clauses).join(', ')},
+      KEY in_order (topic, state, sort_key, id)
+    ) ENGINE = InnoDB ROW_FORMAT = DYNAMIC`)
+    await this.#database.run(`CREATE TABLE IF NOT EXISTS ${this.about} (
+      id INT NOT NULL PRIMARY KEY,
+      version INT NOT NULL,
+      clock_ms BIGINT NOT NULL -- the time when a program last looked
+    ) ENGINE = InnoDB`)
+    await this.#database.run(`INSERT IGNORE INTO ${this.about} VALUES (1, 1, ${now})`)
+    return (await this.#version())!
+  }
+
+  /** The statements that create the tables of version 2. Plain jobs never write to them. */
+  #creations (): string[] {
+    return [
+      `${this.results} (
+        id BIGINT NOT NULL PRIMARY KEY,
+        topic VARBINARY(600) NOT NULL,
+        unique_id VARBINARY(255),
+        outcome ENUM('done', 'failed', 'cancelled') CHARACTER SET ascii NOT NULL,
+        result MEDIUMBLOB,
+        is_dropped BOOL NOT NULL,
+        last_error VARBINARY(256),
+        bytes INT NOT NULL,
+        kept_until_ms BIGINT NOT NULL,
+        expires_ms BIGINT, -- NULL while the job's flow needs it, and then kept_until_ms
+        released_ms BIGINT, -- since when expires_ms is set
+        KEY by_expiry (expires_ms),
+        KEY by_age (released_ms),
+        KEY by_unique_id (unique_id, topic)`,
+      `${this.totals} (
+        slot INT NOT NULL PRIMARY KEY,
+        results BIGINT NOT NULL,
+        bytes BIGINT NOT NULL`,
+      `${this.flows} (
+        id BIGINT NOT NULL PRIMARY KEY,
+        root_id BIGINT NOT NULL,
+        parent_id BIGINT,
+        runs_anyway BOOL NOT NULL, -- whether parents run although a child has failed
+        state ENUM('open', 'buried', 'finished') CHARACTER SET ascii NOT NULL DEFAULT 'open',
+        KEY by_parent (parent_id, state),
+        KEY by_state (state, root_id)`,
+      `${this.schedules} (
+        name VARBINARY(200) NOT NULL PRIMARY KEY,
+        topic VARBINARY(600) NOT NULL,
+        rule VARBINARY(800) NOT NULL,
+        due_ms BIGINT NOT NULL,
+        utc_offset_ms BIGINT NOT NULL,
+        since_ms BIGINT NOT NULL,
+        last_run BIGINT NOT NULL,
+        dropped_ticks BIGINT NOT NULL,
+        priority INT UNSIGNED NOT NULL,
+        ttr_ms BIGINT NOT NULL,
+        keep_ms BIGINT,
+        body LONGBLOB NOT NULL,
+        body_rest LONGBLOB,
+        KEY by_due (topic, due_ms),
+        KEY by_since (topic, since_ms)`
+    ].map(table => `CREATE TABLE IF NOT EXISTS ${table}\n) ENGINE = InnoDB ROW_FORMAT = DYNAMIC`)
+  }
+}

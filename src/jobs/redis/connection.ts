@@ -1,0 +1,284 @@
+/**
+ * The connection to Redis or to a Redis Cluster. A request is sent at most once, and never after its caller was told
+ * that it failed: a late claim would reserve jobs that no worker gets.
+ *
+ * ioredis cannot promise that across its own reconnects, so each of its clients serves one connection. Requests wait
+ * here, in their order, until there is one. A connection is given up when it closes, stays silent, or leads to a
+ * server that has become a replica.
+ */
+import { systemClock } from '../../base/clock.ts'
+import { beforeDeadline, retryDelayMs, startDeadline } from '../../client/deadlines.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import { sleep } from '../../client/timers.ts'
+import { isCertificateProblem, messageOf } from '../connection-problems.ts'
+import { keyNames } from './lua.ts'
+import { scripts } from './scripts.ts'
+
+/** The part of ioredis that is used. Users install ioredis themselves, so other storages must not need its types. */
+export interface Commands {
+  info(section: string): Promise<string>
+  incrby(key: string, count: number): Promise<number>
+  sadd(key: string, ...members: readonly string[]): Promise<number>
+  srem(key: string, member: string): Promise<number>
+  smembers(key: string): Promise<string[]>
+  get(key: string): Promise<string | null>
+  setnx(key: string, value: number): Promise<number>
+  exists(key: string): Promise<number>
+  zrange(key: string, first: number, last: number, ...more: readonly 'WITHSCORES'[]): Promise<string[]>
+  hexists(key: string, field: string): Promise<number>
+  hmget(key: string, ...fields: readonly string[]): Promise<Array<string | null>>
+  hvals(key: string): Promise<string[]>
+}
+interface NodeAddress {
+  readonly host: string
+  readonly port: number
+}
+interface Client extends Commands {
+  readonly status: string
+  /** Undefined for a cluster client. */
+  readonly stream?: { readonly writable: boolean }
+  connect(): Promise<void>
+  disconnect(): void
+  on(event: 'error' | 'node error' | 'close', listener: (error: Error) => void): void
+  defineCommand(name: string, definition: { readonly lua: string, readonly numberOfKeys: number }): void
+  /** Only a cluster client has this method. */
+  nodes?(): Array<{ readonly options: NodeAddress }>
+}
+interface IORedis {
+  /** Versions before 5.2.5 have no export `Redis`. */
+  readonly default: new(url: string, options: object) => Client
+  readonly Cluster: new(nodes: ReadonlyArray<string | NodeAddress>, options: object) => Client
+}
+
+export interface RedisConnectionOptions {
+  readonly url: string
+  readonly isCluster: boolean
+  readonly timeoutMs: number
+}
+
+interface Request {
+  readonly send: (client: Client) => void
+  readonly reject: (error: RingMQError) => void
+}
+
+/** Shorter than the time after which load balancers and NATs silently drop an idle connection. */
+const keepAliveMs = 30_000
+
+export class RedisConnection {
+  readonly #options: RedisConnectionOptions
+  readonly #ioredis: IORedis
+  readonly #closing = new AbortController()
+  /** The current client, which may still be connecting. */
+  #client: Client | undefined
+  #isReady = false
+  #isReconnecting = false
+  readonly #unsent = new Set<Request>()
+  readonly #inFlight = new Set<Request>()
+  /** The last cause that ioredis has reported. Its requests say only that the connection is closed. */
+  #problem: Error | undefined
+  /** The nodes of the cluster at the last connect. The one in the URL may be gone at the next. */
+  #nodes: readonly NodeAddress[] = []
+
+  private constructor (options: RedisConnectionOptions, ioredis: IORedis) {
+    this.#options = options
+    this.#ioredis = ioredis
+  }
+
+  /** Connects, with a single attempt. @throws RingMQError  UNAVAILABLE, STORAGE_FAILED */
+  static async open (options: RedisConnectionOptions): Promise<RedisConnection> {
+    const connection = new RedisConnection(options, await loadPackage())
+    try {
+      await connection.#connect(options.timeoutMs)
+    } catch (error) {
+      // A cluster client hides why a socket has closed. A plain connection to the same node fails with the cause.
+      if (options.isCluster && /connection is closed/i.test(messageOf(error))) {
+        ;(await RedisConnection.open({ ...options, isCluster: false })).close()
+      }
+      throw error
+    }
+    return connection
+  }
+
+  close (): void {
+    this.#closing.abort()
+    this.#drop(closedError())
+    for (const request of this.#unsent) request.reject(closedError())
+  }
+
+  /** Sends one command. @throws RingMQError  UNAVAILABLE, QUEUE_FULL, STORAGE_FAILED, CLOSED */
+  async run<T> (command: (client: Commands) => Promise<T>): Promise<T> {
+    if (this.#closing.signal.aborted) throw closedError()
+    // The `close` event of an ended connection arrives later. Dropping it now lets this request wait for the next one.
+    if (this.#isReady && !isWritable(this.#client!)) this.#drop(this.#ended())
+    const { timeoutMs } = this.#options
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    let sentMs = Infinity
+    const request: Request = {
+      send: client => {
+        sentMs = systemClock.monotonicMs()
+        this.#inFlight.add(request)
+        command(client).then(resolve, error => {
+          reject(failure(error, this.#problem))
+          // After a failover, only a new connection leads to the new primary.
+          if (client === this.#client && /^(READONLY|MASTERDOWN) /.test(error.message)) this.#drop(failure(error))
+        })
+      },
+      reject: error => {
+        this.#unsent.delete(request)
+        reject(error)
+      }
+    }
+    const cancel = startDeadline(systemClock.monotonicMs() + timeoutMs, () => {
+      const error = failure(new Error(`no response within ${timeoutMs} ms`), this.#problem)
+      request.reject(error)
+      // Keep the connection if the request spent most of its time waiting to be sent: the server may not be at fault.
+      if (systemClock.monotonicMs() - sentMs > timeoutMs / 2) this.#drop(error)
+    })
+    try {
+      if (this.#isReady) request.send(this.#client!)
+      else this.#sendLater(request)
+      return await promise
+    } finally {
+      cancel()
+      this.#inFlight.delete(request)
+    }
+  }
+
+  #sendLater (request: Request): void {
+    this.#unsent.add(request)
+    if (!this.#isReconnecting) this.#reconnect().catch(() => {})
+  }
+
+  async #reconnect (): Promise<void> {
+    this.#isReconnecting = true
+    for (let failures = 1; this.#unsent.size > 0; failures++) {
+      try {
+        // Every other attempt gets half of the timeout, so that a request can outlast an attempt that gets no response.
+        await this.#connect(failures % 2 === 1 ? this.#options.timeoutMs / 2 : this.#options.timeoutMs)
+      } catch (error) {
+        if (!(error as RingMQError).canRetry) {
+          for (const request of this.#unsent) request.reject(error as RingMQError)
+        }
+        await sleep(retryDelayMs(failures), this.#closing.signal)
+      }
+    }
+    this.#isReconnecting = false
+  }
+
+  /** Makes a new client, and sends the requests that wait. */
+  async #connect (msMax: number): Promise<void> {
+    const { promise: failed, reject: fail } = Promise.withResolvers<never>()
+    failed.catch(() => {})
+    try {
+      const client = this.#client = this.#newClient()
+      const note = (error: Error & { readonly lastNodeError?: Error }): void => {
+        if (client === this.#client) this.#problem = error.lastNodeError ?? error
+      }
+      client.on('node error', note)
+      client.on('error', error => {
+        note(error)
+        // Fail on any error: if the server rejects the `SELECT`, ioredis would continue in database 0.
+        fail(this.#problem)
+      })
+      client.on('close', () => {
+        fail(this.#ended())
+        if (client === this.#client) this.#drop(this.#ended())
+      })
+      for (const [name, lua] of Object.entries(scripts)) {
+        client.defineCommand(name, { lua, numberOfKeys: keyNames.length })
+      }
+      const silence = new Error(`no response within ${msMax} ms of connecting`)
+      await beforeDeadline(Promise.race([failed, client.connect()]), systemClock.monotonicMs() + msMax, silence)
+      if (client !== this.#client) throw this.#ended()
+      this.#nodes = client.nodes?.().map(({ options: { host, port } }) => ({ host, port })) ?? []
+      this.#problem = undefined
+      this.#isReady = true
+      for (const request of this.#unsent) request.send(client)
+      this.#unsent.clear()
+    } catch (error) {
+      this.#drop(failure(error))
+      throw failure(error)
+    }
+  }
+
+  #newClient (): Client {
+    const { url, isCluster, timeoutMs } = this.#options
+    const connectTimeout = Math.min(timeoutMs, 2 ** 31 - 1)
+    const options = {
+      lazyConnect: true,
+      connectTimeout,
+      disconnectTimeout: 0,
+      keepAlive: keepAliveMs,
+      retryStrategy: null
+    }
+    const { default: Redis, Cluster } = this.#ioredis
+    if (!isCluster) return new Redis(url, options)
+    const { protocol, username, password } = new URL(url)
+    const hasTls = protocol === 'rediss:'
+    return new Cluster([...this.#nodes, url], {
+      lazyConnect: true,
+      clusterRetryStrategy: null,
+      // Otherwise ioredis resends a command whose response was lost.
+      retryDelayOnFailover: 0,
+      // An unresponsive node must leave time to try the others.
+      slotsRefreshTimeout: connectTimeout / 4,
+      // A certificate names the host, not its address.
+      ...hasTls ? { dnsLookup: (host: string, done: (error: null, host: string) => void) => done(null, host) } : {},
+      // The URL's credentials apply only to its own node, and ioredis ignores its scheme.
+      redisOptions: {
+        ...options,
+        ...hasTls ? { tls: {} } : {},
+        username: decodeURIComponent(username),
+        password: decodeURIComponent(password)
+      }
+    })
+  }
+
+  #ended (): RingMQError {
+    return failure(new Error('the connection is closed'), this.#problem)
+  }
+
+  /** Gives up the connection. The requests in flight may have had their effect. */
+  #drop (error: RingMQError): void {
+    const client = this.#client
+    this.#client = undefined
+    this.#isReady = false
+    client?.disconnect()
+    for (const request of this.#inFlight) request.reject(error)
+  }
+}
+
+const isWritable = ({ status, stream }: Client): boolean => status === 'ready' && stream?.writable !== false
+
+const closedError = (): RingMQError => new RingMQError('CLOSED', 'the connection to Redis was closed')
+
+/**
+ * Converts an error. Replies from Redis begin with a word for their kind; all other errors come from the connection.
+ */
+function failure (error: unknown, problem?: Error): RingMQError {
+  if (error instanceof RingMQError) return error
+  const isReply = (error as Error).name === 'ReplyError'
+  const cause = isReply ? error as Error : problem ?? error as Error
+  // ioredis attaches the command with its arguments, which may be a password.
+  Reflect.deleteProperty(cause, 'command')
+  const message = cause === error ? messageOf(error) : `${messageOf(error)} (${messageOf(cause)})`
+  if (/^OOM /.test(message)) {
+    return new RingMQError('QUEUE_FULL', `Redis has no more memory: ${message}`, { canRetry: true, cause })
+  }
+  const canRetry = cause.name === 'ReplyError' ? transientReply.test(cause.message) : !isCertificateProblem(cause)
+  return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `Redis: ${message}`, { canRetry, cause })
+}
+
+const transientReply =
+  /^(LOADING|READONLY|MASTERDOWN|CLUSTERDOWN|NOREPLICAS|MISCONF|TRYAGAIN|BUSY|ERR max number of clients)\b/
+
+async function loadPackage (): Promise<IORedis> {
+  try {
+    // A bundled program loads the package from beside its bundle.
+    return await import(/* webpackIgnore: true */ 'ioredis' as string) as IORedis
+  } catch (error) {
+    throw new RingMQError('STORAGE_FAILED', 'RedisStorage needs the package ioredis: npm install ioredis', {
+      cause: error
+    })
+  }
+}

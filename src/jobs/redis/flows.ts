@@ -1,0 +1,225 @@
+/**
+ * The Lua for results and flows in Redis. They add these keys to a topic:
+ *
+ * ```
+ *   :blocked     sorted set of the jobs that wait for children, by the end of their delay
+ *   :pinned      sorted set of the finished jobs that their flow still needs, by expiry
+ *   :finished    sorted set of the other finished jobs, by expiry
+ *   :aged        sorted set of the same jobs, by the time since which they can be evicted
+ *   :failed      set of the blocked jobs that have a buried descendant
+ *   :children    hash from the id of an unfinished job to its children
+ *   :totals      hash with the count and the bytes of the finished jobs; of a pinned job, only the result counts
+ * ```
+ *
+ * Each of these jobs has `keep`, which may be 0 in a flow. A parent counts its unfinished children in `open`, and its
+ * buried descendants in `buried`. Jobs refer to each other by their id, followed by the base of their topic. One script
+ * makes a change with all that follows from it, so the counts cannot go wrong.
+ */
+import { resultsMax } from '../bounds.ts'
+import { putting, removing, script } from './lua.ts'
+import { sweepJobsMax } from '../storage.ts'
+
+/** The memory that a finished job takes without its result. It counts towards the budget. */
+export const finishedJobBytes = 400
+
+const referring = `
+local function keysAt (base)
+  return setmetatable({}, { __index = function (_, name) return base .. name end })
+end
+
+-- Returns the keys, the id and the job, which is nil if it was removed.
+local function follow (reference)
+  local at, id = keysAt(reference:sub(17)), reference:sub(1, 16)
+  return at, id, load(at, id)
+end
+
+local function childrenOf (at, id)
+  local packed = redis.call('HGET', at.children, id)
+  return packed and cmsgpack.unpack(packed) or {}
+end
+`
+
+/** The functions that finish jobs and remove results. They need `removing`. */
+export const finishing = `${referring}
+local own = keysAt(base)
+
+local function totals (at)
+  local found = redis.call('HMGET', at.totals, 'count', 'bytes')
+  return tonumber(found[1]) or 0, tonumber(found[2]) or 0
+end
+
+local function account (at, count, resultBytes)
+  redis.call('HINCRBY', at.totals, 'count', count)
+  if redis.call('HINCRBY', at.totals, 'bytes', count * ${finishedJobBytes} + resultBytes) == 0 then
+    redis.call('DEL', at.totals)
+  end
+end
+
+local function keep (at, id, job, ms)
+  redis.call('ZADD', at.aged, now, id)
+  move(at, id, job, 'finished', ms)
+end
+
+local function evict (at, id, job)
+  redis.call('ZREM', at.aged, id)
+  account(at, -1, -job.bytes)
+  remove(at, id, job)
+end
+
+-- Removes expired results, and then the oldest until the rest fit. Returns whether they may fit, and whether there is
+-- more to remove.
+local function trim (countMax, bytesMax)
+  for left = ${sweepJobsMax}, 0, -1 do
+    local count, bytes = totals(own)
+    local fits = count <= countMax and bytes <= bytesMax
+    local first = redis.call('ZRANGE', own.finished, 0, 0, 'WITHSCORES')
+    if not first[1] or (fits and tonumber(first[2]) > now) then return fits, false end
+    if left == 0 then return true, true end
+    local id = tonumber(first[2]) <= now and first[1] or redis.call('ZRANGE', own.aged, 0, 0)[1]
+    evict(own, id, load(own, id))
+  end
+end
+
+-- Lets a finished job expire once its parent and its children have finished.
+local function unpin (at, id, job)
+  if not job or job.state ~= 'pinned' or (job.open or 0) > 0 then return end
+  local parent = job.parent and select(3, follow(job.parent))
+  if parent and not parent.outcome then return end
+  local left = redis.call('ZSCORE', at.pinned, id) - now
+  account(at, 1, 0)
+  if left > 0 and job.keep > 0 then keep(at, id, job, left) else evict(at, id, job) end
+end
+
+-- Tells the ancestors that a job of this topic was buried (1), or that a job is no longer buried (-1).
+local function countBuried (id, job, change)
+  local reference = job.parent
+  while reference do
+    local at, ancestorId, ancestor = follow(reference)
+    if not ancestor or ancestor.outcome then return end
+    ancestor.buried = (ancestor.buried or 0) + change
+    if change > 0 then ancestor.cause = id .. base end
+    redis.call(ancestor.buried > 0 and 'SADD' or 'SREM', at.failed, ancestorId)
+    save(at, ancestorId, ancestor)
+    reference = ancestor.parent
+  end
+end
+
+-- Finishes a job. The recursion may change any other job of the flow, so each is loaded just before its use.
+local function finish (at, id, job, outcome, result)
+  if job.state == 'buried' then countBuried(id, job, -1) end
+  job.outcome, job.bytes = outcome, #result
+  if result == '' then redis.call('HDEL', at.bodies, id) else redis.call('HSET', at.bodies, id, result) end
+  if job.unique and outcome == 'cancelled' then redis.call('HDEL', at.unique, job.unique) end
+  local isInFlow = job.parent or job.open
+  account(at, isInFlow and 0 or 1, job.bytes)
+  if not isInFlow then return keep(at, id, job, job.keep) end
+  move(at, id, job, 'pinned', job.keep)
+  if job.open then
+    local children = childrenOf(at, id)
+    redis.call('HDEL', at.children, id)
+    redis.call('SREM', at.failed, id)
+    for _, reference in ipairs(children) do
+      local childAt, childId, child = follow(reference)
+      if not child or child.outcome then unpin(childAt, childId, child)
+      elseif child.state ~= 'reserved' then finish(childAt, childId, child, 'cancelled', '') end
+    end
+  end
+  if job.parent then
+    local parentAt, parentId, parent = follow(job.parent)
+    parent.open = parent.open - 1
+    save(parentAt, parentId, parent)
+    if parent.outcome then unpin(parentAt, parentId, parent)
+    elseif outcome == 'cancelled' and not job.runsAnyway then finish(parentAt, parentId, parent, 'cancelled', '')
+    elseif parent.open == 0 then
+      -- If the clock was set back, the parent still waits no longer than its delay.
+      local left = math.min(parent.wait, redis.call('ZSCORE', parentAt.blocked, parentId) - now)
+      move(parentAt, parentId, parent, left > 0 and 'delayed' or 'ready', math.max(0, left))
+    end
+  end
+  unpin(at, id, load(at, id))
+end
+
+-- Whether the job's parent was cancelled while the job was reserved.
+local function isOrphan (job)
+  return job.parent and select(3, follow(job.parent)).outcome ~= nil
+end
+`
+
+const describing = `${referring}
+-- Returns state, result, whether that was dropped, error and progress. A text that does not apply is empty.
+local function statusOf (at, id, job)
+  if not job or (job.state == 'finished' and tonumber(redis.call('ZSCORE', at.finished, id)) <= now) then
+    return { 'unknown', '', 0, '', '' }
+  elseif job.outcome then
+    local error = job.outcome == 'failed' and job.error or ''
+    return { job.outcome, redis.call('HGET', at.bodies, id) or '', job.isDropped and 1 or 0, error, '' }
+  elseif (job.buried or 0) > 0 then
+    local cause = select(3, follow(job.cause))
+    return { 'failed', '', 0, cause and cause.state == 'buried' and cause.error or '', '' }
+  end
+  local isHeld = job.state == 'reserved' and tonumber(redis.call('ZSCORE', at.reserved, id)) > now
+  return { job.state == 'buried' and 'buried' or 'pending', '', 0, job.error or '', isHeld and job.progress or '' }
+end
+`
+
+export const flowScripts = {
+  /**
+   * Runs in the root's topic. Takes the failure policy, the root's unique id or '', and for each job: id, the base of
+   * its topic, priority, delay, TTR, body, keep, and the index of its parent or ''. Returns the root's id.
+   */
+  putFlow: script(
+    '',
+    referring,
+    putting,
+    `
+local known = holderOf(ARGV[2])
+if known then return known end
+local children = {}
+for i = 3, #ARGV, 8 do
+  local id, at, parent = ARGV[i], keysAt(ARGV[i + 1]), ARGV[i + 7] ~= '' and 3 + 8 * ARGV[i + 7]
+  local job = { priority = tonumber(ARGV[i + 2]), ttr = tonumber(ARGV[i + 4]), keep = tonumber(ARGV[i + 6]) }
+  if parent then
+    job.parent, job.runsAnyway = ARGV[parent] .. ARGV[parent + 1], ARGV[1] == 'run' or nil
+    children[parent] = children[parent] or {}
+    table.insert(children[parent], id .. ARGV[i + 1])
+  end
+  if children[i] then
+    job.open = #children[i]
+    redis.call('HSET', at.children, id, cmsgpack.pack(children[i]))
+  elseif not parent then
+    job.open = 0
+  end
+  put(at, id, job, ARGV[i + 5], tonumber(ARGV[i + 3]), parent and '' or ARGV[2])
+end
+return ARGV[#ARGV - 7]
+`
+  ),
+
+  /** Takes an id. Returns the job's status. */
+  statusOf: script('no-writes', describing, 'return statusOf(keysAt(base), ARGV[1], load(keys, ARGV[1]))'),
+
+  /** Takes an id. Returns for each child: its reference, and its status. */
+  childrenOf: script(
+    'no-writes',
+    describing,
+    `
+local found = {}
+for i, reference in ipairs(childrenOf(keysAt(base), ARGV[1])) do
+  found[i] = { reference, statusOf(follow(reference)) }
+end
+return found
+`
+  ),
+
+  /** Takes the budget in bytes. Returns the count and the bytes that are left, and 1 if there is more to remove. */
+  trimResults: script(
+    'allow-oom',
+    removing,
+    finishing,
+    `
+local _, hasMore = trim(${resultsMax}, tonumber(ARGV[1]))
+local count, bytes = totals(own)
+return { count, bytes, hasMore and 1 or 0 }
+`
+  )
+} as const

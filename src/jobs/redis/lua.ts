@@ -1,0 +1,100 @@
+/**
+ * The Lua functions that the scripts of the Redis storage share. Redis runs a script atomically and with its own clock.
+ *
+ * A topic's keys share its name as hash tag, so that a Redis Cluster keeps them together:
+ *
+ * ```
+ *   PREFIX:{topic:NAME}:ready                 sorted set of ids by priority
+ *                      :delayed, :reserved    sorted sets of ids by deadline, in milliseconds since 1970
+ *                      :buried                sorted set of ids
+ *                      :jobs, :bodies         hashes by id: a job's metadata, and its body or result
+ *                      :clock                 the latest time at which a job was changed
+ *                      :unique                hash from `uniqueId` to id
+ * ```
+ *
+ * Ids are padded to 16 digits, because Redis sorts members with equal scores as text. A job is in exactly one of the
+ * sorted sets, which is its state. Results, flows and schedules add states and keys (flows.ts,
+ * schedule-scripts.ts). Scripts derive those names from the topic's *base*, so that plain jobs do not send them.
+ */
+export const keyNames = ['ready', 'delayed', 'reserved', 'buried', 'jobs', 'bodies', 'clock', 'unique'] as const
+
+const common = `
+local keys = {
+  ready = KEYS[1], delayed = KEYS[2], reserved = KEYS[3], buried = KEYS[4],
+  jobs = KEYS[5], bodies = KEYS[6], clock = KEYS[7], unique = KEYS[8]
+}
+local base = KEYS[1]:sub(1, -6)
+local time = redis.call('TIME')
+local now = time[1] * 1000 + math.floor(time[2] / 1000)
+
+local function load (at, id)
+  local packed = redis.call('HGET', at.jobs, id)
+  if not packed then return nil end
+  local job = cmsgpack.unpack(packed)
+  job = job.fenced or job
+  -- Older versions of this library preserve this field without knowing it, even when they kick the job.
+  job.crashes = math.min(job.crashes or 0, job.attempts)
+  return job
+end
+
+-- Older versions check no schema version, and would delete a job with a result or in a flow unnoticed. The extra table
+-- makes their scripts fail before they change such a job.
+local function save (at, id, job)
+  redis.call('HSET', at.jobs, id, cmsgpack.pack(job.keep and { fenced = job } or job))
+end
+
+-- The keys whose clock this call has recorded last.
+local clocked
+
+-- The only place that changes a job's state.
+local function move (at, id, job, state, wait, token)
+  if job.state then redis.call('ZREM', at[job.state], id) end
+  if job.state ~= state then job.progress = nil end
+  job.state, job.wait, job.token = state, wait, token
+  local score = state == 'ready' and job.priority or state == 'buried' and 0 or now + wait
+  redis.call('ZADD', at[state], score, id)
+  save(at, id, job)
+  if clocked ~= at and now > tonumber(redis.call('GET', at.clock) or 0) then redis.call('SET', at.clock, now) end
+  clocked = at
+end
+`
+
+/** Returns a script with the common functions. Without flags, Redis rejects it when its memory is full. */
+export const script = (flags: '' | 'allow-oom' | 'no-writes', ...parts: readonly string[]): string =>
+  [flags === '' ? '#!lua' : `#!lua flags=${flags}`, common, ...parts].join('\n')
+
+/** The functions that store a new job. */
+export const putting = `
+-- Returns the id of the job or the result that has this unique id.
+local function holderOf (unique)
+  local id = unique ~= '' and redis.call('HGET', keys.unique, unique)
+  -- An earlier version of this library deletes jobs but leaves their unique ids behind.
+  if not id or redis.call('HEXISTS', keys.jobs, id) == 0 then return nil end
+  local expiry = redis.call('ZSCORE', base .. 'finished', id)
+  return (not expiry or tonumber(expiry) > now) and id or nil
+end
+
+local function put (at, id, job, body, delay, unique)
+  job.attempts = 0
+  redis.call('HSET', at.bodies, id, body)
+  if unique ~= '' then
+    job.unique = unique
+    redis.call('HSET', at.unique, unique, id)
+  end
+  move(at, id, job, (job.open or 0) > 0 and 'blocked' or delay > 0 and 'delayed' or 'ready', delay)
+end
+`
+
+/** The function that removes a job of any state. */
+export const removing = `
+local function remove (at, id, job)
+  redis.call('ZREM', at[job.state], id)
+  redis.call('HDEL', at.jobs, id)
+  redis.call('HDEL', at.bodies, id)
+  -- A new job may have taken the unique id of a finished job.
+  if job.unique and (not job.keep or redis.call('HGET', at.unique, job.unique) == id) then
+    redis.call('HDEL', at.unique, job.unique)
+  end
+  if redis.call('EXISTS', at.jobs) == 0 then redis.call('DEL', at.clock, at.unique) end
+end
+`

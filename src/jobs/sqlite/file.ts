@@ -1,0 +1,221 @@
+/**
+ * The connection to a SQLite file of jobs. All calls of an event loop turn run in one transaction, so that they share
+ * one sync.
+ */
+import type { DatabaseSync, StatementSync } from 'node:sqlite'
+import { type BackOff, backOffMs } from '../../base/back-off.ts'
+import { systemClock } from '../../base/clock.ts'
+import { cryptoRandom } from '../../base/prng.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import { sleep } from '../../client/timers.ts'
+import { addFeatures, featuresVersion, prepareTables, type Schema, schemaOf } from './schema.ts'
+
+/** The back-off while another process writes. SQLite's own busy timeout would block the event loop. */
+const busyBackOff: BackOff = { firstMs: 1, msMax: 20 }
+
+export type SQLValue = string | number | Uint8Array | null
+
+/** SQLite compiles a statement again each time that a bare `LIMIT ?` is bound. */
+export const limit = 'LIMIT ? + 0'
+
+interface Call {
+  readonly run: () => unknown
+  readonly resolve: (result: unknown) => void
+  readonly reject: (error: unknown) => void
+}
+
+export class SQLiteFile {
+  readonly path: string
+  /**
+   * The last time that a committed or open transaction has checked against the stored times. It is Infinity at first,
+   * because the clock may have been set back before the start.
+   */
+  latestMs = Infinity
+  readonly #flush: 'always' | 'os'
+  readonly #timeoutMs: number
+  readonly #statements = new Map<string, StatementSync>()
+  #database: DatabaseSync | undefined
+  #schema: Schema | undefined
+  #calls: Call[] = []
+  #isPlanned = false
+
+  constructor (path: string, flush: 'always' | 'os', timeoutMs: number) {
+    this.path = path
+    this.#flush = flush
+    this.#timeoutMs = timeoutMs
+  }
+
+  async open (): Promise<void> {
+    // Imported lazily, because some versions of Node.js warn that the module is experimental.
+    const { DatabaseSync } = await import('node:sqlite')
+    try {
+      const database = this.#database = new DatabaseSync(this.path)
+      const synchronous = this.#flush === 'always' ? 'FULL' : 'NORMAL'
+      await this.#whenFree(`PRAGMA journal_mode = WAL; PRAGMA synchronous = ${synchronous}`)
+      await this.transact(() => {
+        this.#schema = prepareTables(database, this.path)
+      })
+    } catch (error) {
+      this.close()
+      throw failure(error, this.path)
+    }
+  }
+
+  close (): void {
+    this.#statements.clear()
+    this.#database?.close()
+    this.#database = this.#schema = undefined
+    this.latestMs = Infinity
+  }
+
+  /** Whether the file has the tables and columns of results, flows, keys, limits and schedules. */
+  get hasFeatures (): boolean {
+    return this.#schema!.version === featuresVersion
+  }
+
+  /**
+   * Call it only for a change that can no longer be rejected, because older programs cannot use the file afterwards.
+   */
+  requireFeatures (): void {
+    if (this.hasFeatures) return
+    addFeatures(this.#database!, this.#schema!)
+    this.#followSchema(this.#schema!)
+  }
+
+  get usedBytes (): number {
+    return this.get<{ bytes: number }>(
+      'SELECT (page_count - freelist_count) * page_size AS bytes ' +
+        'FROM pragma_page_count, pragma_freelist_count, pragma_page_size'
+    )!.bytes
+  }
+
+  /** In `sql`, the tables of jobs are named `{jobs}` and `{bodies}`. */
+  statement (sql: string): StatementSync {
+    let statement = this.#statements.get(sql)
+    if (statement === undefined) {
+      const { jobs, bodies } = this.#schema!
+      statement = this.#database!.prepare(sql.replaceAll('{jobs}', jobs).replaceAll('{bodies}', bodies))
+      this.#statements.set(sql, statement)
+    }
+    return statement
+  }
+
+  get<Row> (sql: string, ...values: SQLValue[]): Row | undefined {
+    return this.statement(sql).get(...values) as Row | undefined
+  }
+
+  all<Row> (sql: string, ...values: SQLValue[]): Row[] {
+    return this.statement(sql).all(...values) as Row[]
+  }
+
+  /** @returns the number of changed rows */
+  run (sql: string, ...values: SQLValue[]): number {
+    return Number(this.statement(sql).run(...values).changes)
+  }
+
+  /** Another process may have raised the version since the last transaction, and a rollback may have lowered it. */
+  #followSchema (known: Schema): void {
+    const { version } = this.get<{ version: number }>('SELECT version FROM ringmq_schema')!
+    if (version === known.version) return
+    this.#schema = schemaOf(version, known.prefix, this.path)
+    this.#statements.clear()
+  }
+
+  /** Runs a function in this turn's transaction, and resolves with its result after the commit. */
+  async transact<T> (run: () => T): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    this.#calls.push({ run, resolve: resolve as (result: unknown) => void, reject })
+    if (!this.#isPlanned) {
+      this.#isPlanned = true
+      setImmediate(async () => await this.#commit())
+    }
+    return await promise
+  }
+
+  async #commit (): Promise<void> {
+    const problem: unknown = await this.#whenFree('BEGIN IMMEDIATE').then(() => undefined, error => error)
+    const calls = this.#calls
+    this.#calls = []
+    try {
+      if (problem !== undefined) throw problem
+      await this.#runTogether(calls)
+    } catch (error) {
+      for (const { reject } of calls) reject(failure(error, this.path))
+    }
+    this.#isPlanned = this.#calls.length > 0
+    if (this.#isPlanned) setImmediate(async () => await this.#commit())
+  }
+
+  /** Runs calls in the open transaction. A failing call, such as a put on a full disk, is isolated by bisection. */
+  async #runTogether (calls: readonly Call[]): Promise<void> {
+    try {
+      if (this.#schema !== undefined) this.#followSchema(this.#schema)
+      const settlers = calls.map(settlerOf)
+      this.#database!.exec('COMMIT')
+      for (const settle of settlers) settle()
+    } catch (error) {
+      // SQLite rolls back some transactions by itself, such as when the disk is full.
+      if (this.#database?.isTransaction === true) this.#database.exec('ROLLBACK')
+      this.latestMs = Infinity
+      // After other errors, such as a failed sync, the commit may still take effect.
+      if (!isRejection(error)) throw error
+      if (calls.length === 1) return calls[0]!.reject(failure(error, this.path))
+      for (const half of [calls.slice(0, calls.length >> 1), calls.slice(calls.length >> 1)]) {
+        await this.#whenFree('BEGIN IMMEDIATE')
+        await this.#runTogether(half)
+      }
+    }
+  }
+
+  /** Runs a statement, and tries again while another process writes. */
+  async #whenFree (sql: string): Promise<void> {
+    const endMs = systemClock.monotonicMs() + this.#timeoutMs
+    for (let failures = 1;; failures++) {
+      if (this.#database === undefined) throw new RingMQError('CLOSED', `${this.path} is closed`)
+      try {
+        return this.#database.exec(sql)
+      } catch (error) {
+        if (codeOf(error) !== sqliteBusy || systemClock.monotonicMs() > endMs) throw error
+      }
+      await sleep(backOffMs(busyBackOff, failures, cryptoRandom))
+    }
+  }
+}
+
+/**
+ * Runs a call, and returns a function that settles its promise. A call throws a RingMQError only before it has changed
+ * anything, so that error does not affect other calls.
+ */
+function settlerOf ({ run, resolve, reject }: Call): () => void {
+  try {
+    const result = run()
+    return () => resolve(result)
+  } catch (error) {
+    if (!(error instanceof RingMQError)) throw error
+    return () => reject(error)
+  }
+}
+
+const sqliteBusy = 5
+const sqliteFull = 13
+const sqliteTooBig = 18
+const sqliteConstraint = 19
+/** Returns SQLite's primary result code. The upper bits hold the extended code. */
+const codeOf = (error: unknown): number => ((error as { errcode?: number }).errcode ?? 0) & 0xff
+const isRejection = (error: unknown): boolean => [sqliteFull, sqliteTooBig, sqliteConstraint].includes(codeOf(error))
+
+function failure (error: unknown, path: string): RingMQError {
+  if (error instanceof RingMQError) return error
+  const [code, canRetry] = codeOf(error) === sqliteBusy
+    ? ['UNAVAILABLE', true] as const
+    : codeOf(error) === sqliteFull
+    ? ['QUEUE_FULL', true] as const
+    : ['STORAGE_FAILED', false] as const
+  return new RingMQError(code, `${path}: ${error instanceof Error ? error.message : String(error)}`, {
+    canRetry,
+    cause: error
+  })
+}
+
+/** Returns a blob as a Buffer, without a copy. */
+export const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

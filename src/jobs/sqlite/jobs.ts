@@ -1,0 +1,239 @@
+/**
+ * The statements that every job in a SQLite file needs. They run inside a transaction.
+ *
+ * `rank` orders the jobs within a state. It is the priority of a ready job, 0 for a buried job, and otherwise the end
+ * of the delay, of the reservation, or of the time for which the result is kept. So one index serves claims, peeks and
+ * kicks. A ready job with a key has the state `keyed`, so that a claim finds the jobs without one at once. Bodies are
+ * in a separate table, because each change of a job would otherwise rewrite its body.
+ */
+import type { Clock } from '../../base/clock.ts'
+import { isFinished, type NodeState, withOptions } from '../flow-rules.ts'
+import { bufferOf, limit, type SQLiteFile, type SQLValue } from './file.ts'
+import {
+  expiredText,
+  isPostponed,
+  type JobCounts,
+  type JobState,
+  type NewJob,
+  type Outcome,
+  type SeenJob,
+  seenState,
+  type StoredJob,
+  sweepJobsMax
+} from '../storage.ts'
+
+export type RowState = NodeState | 'keyed'
+
+/** A file without features lacks the optional columns. */
+interface Row {
+  readonly id: number
+  readonly topic: string
+  readonly priority: number
+  readonly attempts: number
+  readonly crashes: number
+  readonly ttr_ms: number
+  readonly key?: string | null
+  readonly keep_ms?: number | null
+  readonly parent?: number | null
+  readonly is_run?: number | null
+  readonly unique_id?: string | null
+}
+
+interface SeenRow extends Row {
+  readonly state: RowState
+  readonly rank: number
+  readonly last_error: string | null
+}
+
+/** A ready job, with its priority as the rank. */
+export interface Head {
+  readonly id: number
+  rank: number
+}
+
+const hasDeadline = "state IN ('delayed', 'reserved')"
+const overdue = `SELECT id FROM {jobs} WHERE ${hasDeadline} AND rank <= ? ORDER BY rank ${limit}`
+const reserving = `
+  UPDATE {jobs} SET state = 'reserved', rank = ? + ttr_ms, wait_ms = ttr_ms, attempts = attempts + 1, token = ?,
+    progress = NULL, crashes = min(crashes, attempts) -- older versions kick a job without resetting its crashes
+  WHERE id = ? RETURNING id, topic, priority, attempts, crashes, ttr_ms`
+const reservingWithOptions = `${reserving}, key, keep_ms, parent, is_run, unique_id`
+
+export const stateOf = (state: RowState): NodeState => state === 'keyed' ? 'ready' : state
+
+export class SQLiteJobs {
+  /** The time of the current call. */
+  nowMs = 0
+  readonly #file: SQLiteFile
+  readonly #clock: Clock
+
+  constructor (file: SQLiteFile, clock: Clock) {
+    this.#file = file
+    this.#clock = clock
+  }
+
+  /**
+   * If the clock was set back, it clamps the stored times, so that no wait is longer than its whole length from now.
+   */
+  readClock (): void {
+    const now = this.nowMs = this.#clock.wallMs()
+    const file = this.#file
+    if (now < file.latestMs) {
+      for (const rows of file.hasFeatures ? [hasDeadline, 'is_expiring = 1'] : [hasDeadline]) {
+        file.run(`UPDATE {jobs} SET rank = ? + wait_ms WHERE ${rows} AND rank > ? + wait_ms`, now, now)
+      }
+      if (file.hasFeatures) file.run('UPDATE ringmq_limits SET at_ms = ? WHERE at_ms > ?', now, now)
+    }
+    file.latestMs = now
+  }
+
+  insert ({ topic, body, priority, delayMs, ttrMs, uniqueId }: NewJob): number {
+    const place = delayMs > 0 ? ['delayed', this.nowMs + delayMs] as const : ['ready', priority] as const
+    const { lastInsertRowid: id } = this.#file.statement(
+      'INSERT INTO {jobs} (topic, state, rank, priority, ttr_ms, wait_ms, unique_id) VALUES (?, ?, ?, ?, ?, ?, ?)'
+    ).run(topic, ...place, priority, ttrMs, delayMs, uniqueId ?? null)
+    this.setBody(Number(id), body)
+    return Number(id)
+  }
+
+  body (id: number): Buffer {
+    return bufferOf(this.#file.get<{ body: Uint8Array }>('SELECT body FROM {bodies} WHERE id = ?', id)!.body)
+  }
+
+  setBody (id: number, body: Buffer): void {
+    this.#file.run('REPLACE INTO {bodies} (id, body) VALUES (?, ?)', id, body)
+  }
+
+  /** Claims jobs of topics that have neither keys nor limits. */
+  claim (topics: readonly string[], count: number, token: string): StoredJob[] {
+    const first = topics.flatMap(topic => this.heads(topic, count))
+    if (topics.length > 1) first.sort((a, b) => a.rank - b.rank || a.id - b.id)
+    return first.slice(0, count).map(({ id }) => this.reserve(id, token))
+  }
+
+  /** Returns the first ready jobs without a key. */
+  heads (topic: string, count: number): Head[] {
+    const sql = `SELECT id, rank FROM {jobs} WHERE topic = ? AND state = 'ready' ORDER BY rank, id ${limit}`
+    return this.#file.all(sql, topic, count)
+  }
+
+  reserve (id: number, token: string): StoredJob {
+    const sql = this.#file.hasFeatures ? reservingWithOptions : reserving
+    return this.#stored(this.#file.get<Row>(sql, this.nowMs, token, id)!)
+  }
+
+  /** Ends a reservation, or moves an unreserved job, without regard to results, flows and keys. */
+  finish (id: number, token: string | undefined, outcome: Outcome): boolean {
+    const isHeld = token === undefined ? "state <> 'reserved'" : "state = 'reserved' AND token = ? AND rank > ?"
+    return this.apply(id, outcome, isPostponed(token, outcome), isHeld, token === undefined ? [] : [token, this.nowMs])
+  }
+
+  /** Applies an outcome to the job if it meets the condition. */
+  apply (id: number, outcome: Outcome, refunds = false, condition = 'TRUE', values: readonly SQLValue[] = []): boolean {
+    if (outcome.to === 'deleted') {
+      const isDone = this.#file.run(`DELETE FROM {jobs} WHERE id = ? AND ${condition}`, id, ...values) === 1
+      if (isDone) this.#file.run('DELETE FROM {bodies} WHERE id = ?', id)
+      return isDone
+    }
+    const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
+    const { priority = null, error = null } = outcome
+    const [state, rank, ...ranks] = outcome.to === 'buried'
+      ? ['buried', '0']
+      : delayMs > 0
+      ? ['delayed', '?', this.nowMs + delayMs]
+      : ['ready', 'coalesce(?, priority)', priority]
+    const sql = `
+      UPDATE {jobs} SET state = '${state}', rank = ${rank}, priority = coalesce(?, priority), wait_ms = ?,
+        token = NULL, attempts = CASE state WHEN 'buried' THEN 0 ELSE attempts - ? END,
+        crashes = CASE state WHEN 'buried' THEN 0 ELSE crashes END,
+        last_error = coalesce(?, last_error), progress = NULL
+      WHERE id = ? AND ${condition}`
+    return this.#file.run(sql, ...ranks, priority, delayMs, Number(refunds), error, id, ...values) === 1
+  }
+
+  extend (id: number, token: string, progress: Buffer | undefined): boolean {
+    const sql = `
+      UPDATE {jobs} SET rank = ? + ttr_ms, progress = coalesce(?, progress)
+      WHERE id = ? AND state = 'reserved' AND token = ? AND rank > ?`
+    return this.#file.run(sql, this.nowMs, progress ?? null, id, token, this.nowMs) === 1
+  }
+
+  /**
+   * Makes overdue jobs ready. In a file with features, it leaves out those that may concern lanes, limits or relatives.
+   *
+   * @returns their number
+   */
+  sweep (): number {
+    const sql = `
+      UPDATE {jobs} SET state = 'ready', rank = priority, token = NULL, crashes = crashes + (state = 'reserved'),
+        last_error = iif(state = 'reserved', ?, last_error)
+      WHERE id IN (${overdue}) ${this.#file.hasFeatures ? "AND state = 'delayed' AND key IS NULL" : ''}`
+    return this.#file.run(sql, expiredText, this.nowMs, sweepJobsMax)
+  }
+
+  overdue (count: number): number[] {
+    return this.#file.all<Head>(overdue, this.nowMs, count).map(({ id }) => id)
+  }
+
+  countCrash (id: number): void {
+    this.#file.run('UPDATE {jobs} SET crashes = crashes + 1 WHERE id = ?', id)
+  }
+
+  nextDeadlineMs (): number {
+    const sql = `SELECT min(rank) AS next FROM {jobs} WHERE ${hasDeadline}`
+    const { next } = this.#file.get<{ next: number | null }>(sql)!
+    return next === null ? Infinity : Math.max(0, next - this.nowMs)
+  }
+
+  find (id: number): SeenJob | undefined {
+    const row = this.#file.get<SeenRow>('SELECT * FROM {jobs} WHERE id = ?', id)
+    return row === undefined || isFinished(stateOf(row.state)) ? undefined : this.#seen(row)
+  }
+
+  first (topic: string, state: JobState, count: number): SeenJob[] {
+    const sql = `SELECT * FROM {jobs} WHERE topic = ? AND state = ? ORDER BY rank, id ${limit}`
+    const states = state === 'ready' ? [state, 'keyed'] : [state]
+    const rows = states.flatMap(state => this.#file.all<SeenRow>(sql, topic, state, count))
+    return rows.sort((a, b) => a.rank - b.rank || a.id - b.id).slice(0, count).map(row => this.#seen(row))
+  }
+
+  counts (topic: string | undefined): Map<string, JobCounts> {
+    const [where, ...values] = topic === undefined ? ['TRUE'] : ['topic = ?', topic]
+    const count = (rows: string, name = 'state'): Array<{ topic: string, name: RowState, count: number }> =>
+      this.#file.all(
+        `SELECT topic, ${name} AS name, count(*) AS count FROM {jobs} WHERE ${where} AND ${rows} GROUP BY topic, state`,
+        ...values
+      )
+    const groups = count("state IN ('delayed', 'ready', 'keyed', 'reserved', 'buried', 'blocked')")
+    if (groups.some(({ name }) => name === 'blocked')) {
+      groups.push(...count("state = 'blocked' AND buried_descendants > 0", "'failed'"))
+    }
+    const counts = new Map<string, Record<JobState, number> & Partial<Record<NodeState, number>>>()
+    for (const { topic, name, count } of groups) {
+      const ofTopic = counts.get(topic) ?? { delayed: 0, ready: 0, reserved: 0, buried: 0 }
+      ofTopic[stateOf(name)] = (ofTopic[stateOf(name)] ?? 0) + count
+      counts.set(topic, ofTopic)
+    }
+    return counts
+  }
+
+  #stored (row: Row): StoredJob {
+    const { id, topic, priority, ttr_ms: ttrMs, attempts, crashes, key, keep_ms: keepMs, parent } = row
+    const job = { id, topic, body: this.body(id), priority, ttrMs, attempts, crashes: Math.min(crashes, attempts) }
+    const runKey = row.is_run === 1 ? row.unique_id! : undefined
+    if ((key ?? keepMs ?? parent ?? runKey) === undefined) return job
+    return withOptions(job, { key: key ?? '', keepMs: keepMs ?? 0, parent: parent ?? 0 }, runKey)
+  }
+
+  #seen (row: SeenRow): SeenJob {
+    const { last_error: lastError, parent = null } = row
+    const isTimed = row.state === 'delayed' || row.state === 'reserved'
+    return {
+      ...this.#stored(row),
+      ...seenState(stateOf(row.state) as JobState | 'blocked'),
+      remainingMs: isTimed ? Math.max(0, row.rank - this.nowMs) : 0,
+      ...lastError !== null && { lastError },
+      ...parent !== null && { parent }
+    }
+  }
+}

@@ -1,0 +1,139 @@
+/** The keys and limits in a SQLite file. `ringmq_lanes` has a row for each key that has ready jobs. */
+import { limitedTopicsMax } from '../bounds.ts'
+import {
+  claimFairly,
+  type FairTopic,
+  hasLimits,
+  type Lane,
+  type Limited,
+  nextTokenMs,
+  tokensAt,
+  tooManyLimits,
+  unlimited,
+  withLimits
+} from '../fair-claim.ts'
+import type { SQLiteFile } from './file.ts'
+import type { Head, SQLiteJobs } from './jobs.ts'
+import type { StoredJob } from '../storage.ts'
+import type { StoredLimits } from '../storage-features.ts'
+
+export class SQLiteLimits {
+  readonly #file: SQLiteFile
+  readonly #jobs: SQLiteJobs
+
+  constructor (file: SQLiteFile, jobs: SQLiteJobs) {
+    this.#file = file
+    this.#jobs = jobs
+  }
+
+  of (topic: string): Limited {
+    if (!this.#file.hasFeatures) return unlimited
+    const sql = 'SELECT limits, tokens, at_ms AS atMs FROM ringmq_limits WHERE topic = ?'
+    const row = this.#file.get<{ limits: string, tokens: number, atMs: number }>(sql, topic)
+    return row === undefined ? unlimited : { ...row, limits: JSON.parse(row.limits) as StoredLimits }
+  }
+
+  set (topic: string, limits: StoredLimits): void {
+    const before = this.of(topic)
+    if (!hasLimits(limits)) {
+      if (before !== unlimited) this.#file.run('DELETE FROM ringmq_limits WHERE topic = ?', topic)
+      return
+    }
+    this.#file.requireFeatures()
+    const { count } = this.#file.get<{ count: number }>('SELECT count(*) AS count FROM ringmq_limits')!
+    if (before === unlimited && count >= limitedTopicsMax) throw tooManyLimits()
+    this.#store(topic, withLimits(before, limits, this.#jobs.nowMs))
+  }
+
+  /** Whether a claim from this topic must consider keys or limits. */
+  applyTo (topic: string): boolean {
+    return this.#hasLanes(topic) || this.of(topic) !== unlimited
+  }
+
+  claim (topics: readonly string[], count: number, token: string): StoredJob[] {
+    const { nowMs } = this.#jobs
+    const claimed: StoredJob[] = []
+    const views = topics.map((topic): FairTopic => {
+      const limited = this.of(topic)
+      return {
+        limits: limited.limits,
+        tokens: tokensAt(limited, nowMs),
+        reserved: this.#reservedByKey(topic),
+        lanes: () => this.#lanes(topic),
+        head: key => this.#head(topic, key),
+        reserve: (id, key) => {
+          claimed.push(this.#jobs.reserve(id, token))
+          this.#serve(topic, key)
+        }
+      }
+    })
+    for (const [index, taken] of claimFairly(views, count).entries()) {
+      const { limits, tokens } = views[index]!
+      if (taken > 0 && tokens < Infinity) this.#store(topics[index]!, { limits, tokens: tokens - taken, atMs: nowMs })
+    }
+    return claimed
+  }
+
+  nextTokenMs (topics: readonly string[]): number {
+    return topics.reduce((waitMs, topic) => {
+      const tokenMs = nextTokenMs(this.of(topic), this.#jobs.nowMs)
+      return tokenMs < waitMs && (this.#hasLanes(topic) || this.#head(topic, '') !== undefined) ? tokenMs : waitMs
+    }, Infinity)
+  }
+
+  /** Follows a change of a key's ready jobs. The lane keeps its turn. */
+  updateLane (topic: string, key: string): void {
+    const head = this.#head(topic, key)
+    if (head === undefined) return this.#removeLane(topic, key)
+    const sql = `
+      INSERT INTO ringmq_lanes (topic, key, priority) VALUES (?, ?, ?)
+      ON CONFLICT DO UPDATE SET priority = excluded.priority WHERE priority <> excluded.priority`
+    this.#file.run(sql, topic, key, head.rank)
+  }
+
+  #serve (topic: string, key: string): void {
+    const priority = key === '' ? null : this.#head(topic, key)?.rank
+    if (priority === undefined) return this.#removeLane(topic, key)
+    if (key === '' && !this.#hasLanes(topic)) return
+    this.#file.run('REPLACE INTO ringmq_lanes (topic, key, priority) VALUES (?, ?, ?)', topic, key, priority)
+  }
+
+  #removeLane (topic: string, key: string): void {
+    const sql = 'DELETE FROM ringmq_lanes WHERE topic = ? AND key = ?'
+    if (this.#file.run(sql, topic, key) === 1 && !this.#hasLanes(topic)) this.#file.run(sql, topic, '')
+  }
+
+  #hasLanes (topic: string): boolean {
+    return this.#file.get("SELECT 1 FROM ringmq_lanes WHERE topic = ? AND key > '' LIMIT 1", topic) !== undefined
+  }
+
+  *#lanes (topic: string): Generator<Lane> {
+    const keyless = this.#head(topic, '')
+    if (keyless !== undefined) {
+      const last = this.#file.get<Lane>("SELECT served FROM ringmq_lanes WHERE topic = ? AND key = ''", topic)
+      yield { key: '', priority: keyless.rank, served: last?.served ?? 0 }
+    }
+    const sql = `
+      SELECT key, priority, served FROM ringmq_lanes WHERE topic = ? AND priority >= 0 ORDER BY priority, served`
+    yield* this.#file.statement(sql).iterate(topic) as Iterable<unknown> as Iterable<Lane>
+  }
+
+  #head (topic: string, key: string): Head | undefined {
+    if (key === '') return this.#jobs.heads(topic, 1)[0]
+    const sql = `
+      SELECT id, rank FROM {jobs} INDEXED BY ringmq_jobs_by_key
+      WHERE topic = ? AND key = ? AND state = 'keyed' ORDER BY rank, id LIMIT 1`
+    return this.#file.get(sql, topic, key)
+  }
+
+  /** The reservations are counted for each claim. There are only as many as the workers hold. */
+  #reservedByKey (topic: string): Map<string, number> {
+    const sql = `
+      SELECT coalesce(key, '') AS key, count(*) AS count FROM {jobs} WHERE topic = ? AND state = 'reserved' GROUP BY 1`
+    return new Map(this.#file.all<{ key: string, count: number }>(sql, topic).map(({ key, count }) => [key, count]))
+  }
+
+  #store (topic: string, { limits, tokens, atMs }: Limited): void {
+    this.#file.run('REPLACE INTO ringmq_limits VALUES (?, ?, ?, ?)', topic, JSON.stringify(limits), tokens, atMs)
+  }
+}

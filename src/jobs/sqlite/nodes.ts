@@ -1,0 +1,204 @@
+/** The jobs in a SQLite file with their results, relatives and lanes. A finished job has its result as its body. */
+import {
+  admitResult,
+  childCounts,
+  type Counter,
+  type Ending,
+  finishedJobBytes,
+  type JobNode,
+  type JobNodes,
+  type Move,
+  settle
+} from '../flow-rules.ts'
+import { bufferOf, limit, type SQLiteFile } from './file.ts'
+import type { Head, SQLiteJobs } from './jobs.ts'
+import type { SQLiteLimits } from './limits.ts'
+import { type NewJob, type Outcome, sweepJobsMax } from '../storage.ts'
+import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../storage-features.ts'
+
+export interface SQLiteNode extends JobNode {
+  readonly key: string
+  readonly rank: number
+  readonly waitMs: number
+  readonly attempts: number
+  readonly token: string | null
+  readonly isResultDropped: number
+}
+
+/** A job's place in a new flow. */
+interface Relatives {
+  readonly id: number
+  readonly parent: number | null
+  readonly policy: ChildFailurePolicy
+  readonly children: number
+}
+
+const plainColumns = `id, topic, iif(state = 'keyed', 'ready', state) AS state, rank, wait_ms AS waitMs, attempts,
+  token, coalesce(last_error, '') AS lastError`
+const plainNode = `
+  SELECT ${plainColumns}, '' AS key, 0 AS keepMs, 0 AS parent, '' AS policy, 0 AS unfinishedChildren,
+    0 AS buriedDescendants, 0 AS isResultDropped
+  FROM {jobs} WHERE id = ?`
+const fullNode = `
+  SELECT ${plainColumns}, coalesce(key, '') AS key, coalesce(keep_ms, 0) AS keepMs, coalesce(parent, 0) AS parent,
+    coalesce(policy, '') AS policy, coalesce(unfinished_children, 0) AS unfinishedChildren,
+    coalesce(buried_descendants, 0) AS buriedDescendants, coalesce(is_result_dropped, 0) AS isResultDropped
+  FROM {jobs} WHERE id = ? AND (is_expiring IS NULL OR rank > ?)`
+const counterColumns = { unfinishedChildren: 'unfinished_children', buriedDescendants: 'buried_descendants' }
+
+export class SQLiteNodes implements JobNodes<SQLiteNode> {
+  readonly bytesMax: number
+  readonly #file: SQLiteFile
+  readonly #jobs: SQLiteJobs
+  readonly #limits: SQLiteLimits
+
+  constructor (file: SQLiteFile, jobs: SQLiteJobs, limits: SQLiteLimits, bytesMax: number) {
+    this.#file = file
+    this.#jobs = jobs
+    this.#limits = limits
+    this.bytesMax = bytesMax
+  }
+
+  /** Returns the id of the job that has this job's unique id. */
+  holderOf ({ topic, uniqueId }: NewJob): number | undefined {
+    if (uniqueId === undefined) return undefined
+    const id = this.#file.get<Head>('SELECT id FROM {jobs} WHERE topic = ? AND unique_id = ?', topic, uniqueId)?.id
+    if (id === undefined || !this.#file.hasFeatures || this.node(id) !== undefined) return id
+    this.#removeFinished(id)
+    return undefined
+  }
+
+  insert (job: NewJob, relatives?: Relatives): number {
+    if (job.key === undefined && job.keepMs === undefined && relatives === undefined) return this.#jobs.insert(job)
+    this.#file.requireFeatures()
+    const { topic, priority, delayMs, ttrMs, uniqueId = null, key = null, keepMs = null } = job
+    const { id = null, parent = null, policy = null, children = 0 } = relatives ?? {}
+    const state = children > 0 ? 'blocked' : delayMs > 0 ? 'delayed' : key === null ? 'ready' : 'keyed'
+    const rank = children > 0 || delayMs > 0 ? this.#jobs.nowMs + delayMs : priority
+    const { lastInsertRowid } = this.#file.statement(`
+      INSERT INTO {jobs} (id, topic, state, rank, priority, ttr_ms, wait_ms, unique_id, key, keep_ms, parent, policy,
+        unfinished_children, buried_descendants)
+      VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0)
+    `).run(id, topic, state, rank, priority, ttrMs, delayMs, uniqueId, key, keepMs, parent, policy, children)
+    this.#jobs.setBody(Number(lastInsertRowid), job.body)
+    if (state === 'keyed') this.#limits.updateLane(topic, key!)
+    return Number(lastInsertRowid)
+  }
+
+  /** @returns the id of the root */
+  insertFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): number {
+    this.#file.requireFeatures()
+    const lastId = this.#file.get<Head>("SELECT seq AS id FROM sqlite_sequence WHERE name = '{jobs}'")?.id ?? 0
+    const counts = childCounts(jobs)
+    for (const [index, job] of jobs.entries()) {
+      const parent = job.parent === undefined ? null : lastId + 1 + job.parent
+      this.insert(job, { id: lastId + 1 + index, parent, policy, children: counts[index]! })
+    }
+    return lastId + jobs.length
+  }
+
+  /** Applies an outcome if the token, or the lack of one, allows it. */
+  settle (id: number, token: string | undefined, outcome: Outcome): boolean {
+    const job = this.node(id)
+    if (job === undefined) return false
+    const isHeld = job.state === 'reserved' ? job.token === token && job.rank > this.#jobs.nowMs : token === undefined
+    return isHeld && settle(this, job, outcome)
+  }
+
+  /** @returns whether more results may have expired than one call removes */
+  removeExpired (): boolean {
+    const expired = this.#expired(sweepJobsMax)
+    for (const { id } of expired) this.#removeFinished(id)
+    return expired.length === sweepJobsMax
+  }
+
+  node (id: number): SQLiteNode | undefined {
+    return this.#file.hasFeatures ? this.#file.get(fullNode, id, this.#jobs.nowMs) : this.#file.get(plainNode, id)
+  }
+
+  childIds ({ id }: SQLiteNode): number[] {
+    return this.#file.all<Head>('SELECT id FROM {jobs} WHERE parent = ? ORDER BY id', id).map(({ id }) => id)
+  }
+
+  content ({ id, state, rank, isResultDropped }: SQLiteNode): Partial<StoredStatus> {
+    if (state === 'reserved') {
+      const { progress } = this.#file.get<{ progress: Uint8Array | null }>(
+        'SELECT progress FROM {jobs} WHERE id = ?',
+        id
+      )!
+      return progress === null || rank <= this.#jobs.nowMs ? {} : { progress: bufferOf(progress) }
+    }
+    const result = this.#jobs.body(id)
+    return isResultDropped === 1 ? { isResultDropped: true } : result.length === 0 ? {} : { result }
+  }
+
+  move (job: SQLiteNode, outcome: Move): void {
+    this.#jobs.apply(job.id, outcome, job.state === 'reserved' && outcome.to === 'ready' && outcome.postpone === true)
+    if (job.key === '') return
+    this.#file.run("UPDATE {jobs} SET state = 'keyed' WHERE id = ? AND state = 'ready'", job.id)
+    this.#limits.updateLane(job.topic, job.key)
+  }
+
+  remove (job: SQLiteNode): void {
+    this.#jobs.apply(job.id, { to: 'deleted' })
+    this.#leaveLane(job)
+  }
+
+  finish (job: SQLiteNode, ending: Ending, outcome: Outcome): void {
+    const { result, isDropped } = admitResult(this, outcome)
+    const error = outcome.to === 'deleted' ? null : outcome.error ?? null
+    const sql = `
+      UPDATE {jobs} SET state = ?, rank = ?, wait_ms = ?, token = NULL, progress = NULL, is_result_dropped = ?,
+        last_error = coalesce(?, last_error)${ending === 'cancelled' ? ', unique_id = NULL' : ''}
+      WHERE id = ?`
+    this.#file.run(sql, ending, this.#jobs.nowMs + job.keepMs, job.keepMs, Number(isDropped), error, job.id)
+    this.#jobs.setBody(job.id, result)
+    if (result.length > 0) this.#countFinished(0, result.length)
+    this.#leaveLane(job)
+  }
+
+  unpin ({ id }: SQLiteNode): void {
+    const sql = 'UPDATE {jobs} SET is_expiring = 1, rank = min(rank, ? + wait_ms) WHERE id = ? AND is_expiring IS NULL'
+    if (this.#file.run(sql, this.#jobs.nowMs, id) === 1) this.#countFinished(1, 0)
+  }
+
+  unblock (job: SQLiteNode): void {
+    this.move(job, { to: 'ready', delayMs: Math.max(0, Math.min(job.waitMs, job.rank - this.#jobs.nowMs)) })
+  }
+
+  count (id: number, counter: Counter, change: number): void {
+    const column = counterColumns[counter]
+    this.#file.run(`UPDATE {jobs} SET ${column} = ${column} + ? WHERE id = ?`, change, id)
+  }
+
+  totals (): { readonly count: number, readonly bytes: number } {
+    return this.#file.get('SELECT count, bytes FROM ringmq_finished')!
+  }
+
+  evict (): boolean {
+    const oldest = 'SELECT id FROM {jobs} WHERE is_expiring = 1 ORDER BY rank - wait_ms LIMIT 1'
+    const first = this.#expired(1)[0] ?? this.#file.get<Head>(oldest)
+    if (first !== undefined) this.#removeFinished(first.id)
+    return first !== undefined
+  }
+
+  #expired (count: number): Head[] {
+    const sql = `SELECT id FROM {jobs} WHERE is_expiring = 1 AND rank <= ? ORDER BY rank ${limit}`
+    return this.#file.all(sql, this.#jobs.nowMs, count)
+  }
+
+  #removeFinished (id: number): void {
+    const { bytes } = this.#file.get<{ bytes: number }>('SELECT length(body) AS bytes FROM {bodies} WHERE id = ?', id)!
+    this.#jobs.apply(id, { to: 'deleted' })
+    this.#countFinished(-1, -bytes)
+  }
+
+  #countFinished (jobs: number, resultBytes: number): void {
+    const sql = 'UPDATE ringmq_finished SET count = count + ?, bytes = bytes + ?'
+    this.#file.run(sql, jobs, jobs * finishedJobBytes + resultBytes)
+  }
+
+  #leaveLane ({ state, topic, key }: SQLiteNode): void {
+    if (state === 'ready' && key !== '') this.#limits.updateLane(topic, key)
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * The tables of jobs in a SQLite file, which may also hold the program's own data.
+ *
+ * The table `ringmq_schema` records their version. Versions up to 0.1 of this library used `PRAGMA user_version` for
+ * that, which belongs to the program. It stays as it is, so that those versions can still share a file that they made.
+ *
+ * A file stays at version 1 until it first needs results, flows, keys, limits or schedules.
+ */
+import { RingMQError } from '../../client/errors/error.ts'
+
+/** The names of the tables in one file. */
+interface Tables {
+  readonly jobs: string
+  readonly bodies: string
+}
+
+export interface Schema extends Tables {
+  readonly version: number
+  readonly prefix: string
+}
+
+/** The part of `DatabaseSync` that this module uses. */
+interface Database {
+  exec(sql: string): void
+  prepare(sql: string): { all(...values: string[]): Array<Record<string, unknown>> }
+}
+
+/** The version is incremented only for changes that break older programs, which ignore added columns. */
+const plainVersion = 1
+export const featuresVersion = 2
+const featuresJobs = 'ringmq_jobs_2'
+const plainNames = ['jobs', 'bodies', 'jobs_in_order', 'jobs_by_deadline', 'jobs_by_unique_id']
+
+/**
+ * Creates the tables or brings them up to date. The caller holds a write transaction.
+ *
+ * @throws RingMQError  STORAGE_FAILED: a newer version has written them
+ */
+export function prepareTables (database: Database, path: string): Schema {
+  const columnsOf = (table: string): unknown[] =>
+    database.prepare('SELECT name FROM pragma_table_info(?)').all(table).map(row => row['name'])
+  if (columnsOf('ringmq_schema').length === 0) {
+    const hasOurTables = ['rank', 'ttr_ms', 'wait_ms', 'token'].every(name => columnsOf('jobs').includes(name))
+    const names = database.prepare('SELECT lower(name) AS name FROM sqlite_schema').all().map(row => row['name'])
+    // The program may have a table `jobs` of its own.
+    const prefix = !hasOurTables && plainNames.some(name => names.includes(name)) ? 'ringmq_' : ''
+    if (!hasOurTables) database.exec(creation(tablesOf(prefix)))
+    database.exec(`
+      CREATE TABLE ringmq_schema (version INTEGER NOT NULL, prefix TEXT NOT NULL) STRICT;
+      INSERT INTO ringmq_schema VALUES (${plainVersion}, '${prefix}');
+    `)
+  }
+  const [found] = database.prepare('SELECT * FROM ringmq_schema').all()
+  const schema = schemaOf(Number(found?.['version']), found?.['prefix'] === 'ringmq_' ? 'ringmq_' : '', path)
+  const columns = columnsOf(schema.jobs)
+  for (const [column, sql] of Object.entries(additions(schema))) if (!columns.includes(column)) database.exec(sql)
+  return schema
+}
+
+/** @throws RingMQError  STORAGE_FAILED: a newer version has written the tables */
+export function schemaOf (version: number, prefix: string, path: string): Schema {
+  if (version > featuresVersion) {
+    throw new RingMQError('STORAGE_FAILED', `${path} was written by a newer version of this library`)
+  }
+  return { version, prefix, ...tablesOf(prefix), ...version === featuresVersion && { jobs: featuresJobs } }
+}
+
+const tablesOf = (prefix: string): Tables => ({ jobs: `${prefix}jobs`, bodies: `${prefix}bodies` })
+
+const creation = ({ jobs, bodies }: Tables): string => `
+  CREATE TABLE ${jobs} (
+    id INTEGER PRIMARY KEY AUTOINCREMENT,
+    topic TEXT NOT NULL,
+    state TEXT NOT NULL,
+    rank INTEGER NOT NULL,
+    priority INTEGER NOT NULL,
+    attempts INTEGER NOT NULL DEFAULT 0,
+    ttr_ms INTEGER NOT NULL,
+    wait_ms INTEGER NOT NULL, -- how long the present delay or reservation is in all
+    token TEXT
+  ) STRICT;
+  CREATE INDEX ${jobs}_in_order ON ${jobs} (topic, state, rank, id);
+  CREATE INDEX ${jobs}_by_deadline ON ${jobs} (rank) WHERE state IN ('delayed', 'reserved');
+  CREATE TABLE ${bodies} (id INTEGER PRIMARY KEY, body BLOB NOT NULL) STRICT;
+`
+
+/** The columns that files of older versions lack. */
+const additions = ({ jobs }: Tables): Record<string, string> => ({
+  unique_id: `
+    ALTER TABLE ${jobs} ADD COLUMN unique_id TEXT;
+    CREATE UNIQUE INDEX ${jobs}_by_unique_id ON ${jobs} (topic, unique_id) WHERE unique_id IS NOT NULL;
+  `,
+  crashes: `ALTER TABLE ${jobs} ADD COLUMN crashes INTEGER NOT NULL DEFAULT 0`,
+  last_error: `ALTER TABLE ${jobs} ADD COLUMN last_error TEXT`,
+  progress: `ALTER TABLE ${jobs} ADD COLUMN progress BLOB`
+})
+
+const refusal = "SELECT RAISE(ABORT, 'this file uses features of a newer version of ringmq: upgrade this program')"
+
+/**
+ * Raises the version. Older programs would delete the children of flows unnoticed, and they check a version only when
+ * they start, if at all. The table of jobs therefore gets a new name, and leaves a view that rejects their writes.
+ */
+export function addFeatures (database: Database, { jobs }: Tables): void {
+  database.exec(`
+    PRAGMA legacy_alter_table = ON; -- The program's own views and triggers are neither checked nor changed.
+    ALTER TABLE ${jobs} RENAME TO ${featuresJobs};
+    CREATE VIEW ${jobs} AS SELECT * FROM ${featuresJobs};
+    CREATE TRIGGER ringmq_no_insert INSTEAD OF INSERT ON ${jobs} BEGIN ${refusal}; END;
+    CREATE TRIGGER ringmq_no_update INSTEAD OF UPDATE ON ${jobs} BEGIN ${refusal}; END;
+    CREATE TRIGGER ringmq_no_delete INSTEAD OF DELETE ON ${jobs} BEGIN ${refusal}; END;
+
+    ALTER TABLE ${featuresJobs} ADD COLUMN key TEXT;
+    ALTER TABLE ${featuresJobs} ADD COLUMN keep_ms INTEGER;
+    ALTER TABLE ${featuresJobs} ADD COLUMN parent INTEGER;
+    ALTER TABLE ${featuresJobs} ADD COLUMN policy TEXT;
+    ALTER TABLE ${featuresJobs} ADD COLUMN unfinished_children INTEGER;
+    ALTER TABLE ${featuresJobs} ADD COLUMN buried_descendants INTEGER;
+    ALTER TABLE ${featuresJobs} ADD COLUMN is_result_dropped INTEGER;
+    ALTER TABLE ${featuresJobs} ADD COLUMN is_expiring INTEGER;
+    ALTER TABLE ${featuresJobs} ADD COLUMN is_run INTEGER;
+    CREATE INDEX ringmq_jobs_by_key ON ${featuresJobs} (topic, key, rank) WHERE state = 'keyed';
+    CREATE INDEX ringmq_jobs_by_parent ON ${featuresJobs} (parent) WHERE parent IS NOT NULL;
+    CREATE INDEX ringmq_jobs_by_expiry ON ${featuresJobs} (rank) WHERE is_expiring = 1;
+    CREATE INDEX ringmq_jobs_by_age ON ${featuresJobs} (rank - wait_ms) WHERE is_expiring = 1;
+    CREATE TABLE ringmq_finished (count INTEGER NOT NULL, bytes INTEGER NOT NULL) STRICT;
+    INSERT INTO ringmq_finished VALUES (0, 0);
+
+    CREATE TABLE ringmq_lanes (
+      served INTEGER PRIMARY KEY, -- a lane that is served is inserted anew, and so gets the highest number
+      topic TEXT NOT NULL,
+      key TEXT NOT NULL,
+      priority INTEGER, -- NULL for the empty key, whose row only records when it was served
+      UNIQUE (topic, key)
+    ) STRICT;
+    CREATE INDEX ringmq_lanes_in_order ON ringmq_lanes (topic, priority);
+    CREATE TABLE ringmq_limits (
+      topic TEXT PRIMARY KEY,
+      limits TEXT NOT NULL, -- JSON
+      tokens REAL NOT NULL,
+      at_ms INTEGER NOT NULL
+    ) STRICT;
+
+    CREATE TABLE ringmq_schedules (
+      name TEXT PRIMARY KEY,
+      rule TEXT NOT NULL,
+      due_ms INTEGER NOT NULL,
+      utc_offset_ms INTEGER NOT NULL,
+      since_ms INTEGER NOT NULL,
+      last_run INTEGER NOT NULL,
+      dropped_ticks INTEGER NOT NULL,
+      topic TEXT NOT NULL,
+      priority INTEGER NOT NULL,
+      ttr_ms INTEGER NOT NULL,
+      key TEXT,
+      keep_ms INTEGER,
+      body BLOB NOT NULL
+    ) STRICT;
+    CREATE INDEX ringmq_schedules_by_due ON ringmq_schedules (due_ms);
+    CREATE INDEX ringmq_schedules_by_since ON ringmq_schedules (since_ms);
+
+    UPDATE ringmq_schema SET version = ${featuresVersion};
+  `)
+}

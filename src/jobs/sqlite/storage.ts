@@ -1,0 +1,219 @@
+/**
+ * Stores jobs in a SQLite file, for any number of processes on one machine. Until a file first needs one of the
+ * optional features, its calls run only the statements of jobs.ts.
+ */
+import { type Clock, systemClock } from '../../base/clock.ts'
+import { expandHome, homeWarning } from '../../base/config/home-path.ts'
+import type { Duration, Size } from '../../client/arguments.ts'
+import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
+import { checkedBytes, checkedTimeout, checkOptions } from '../arguments.ts'
+import { expiredOutcome } from '../fair-claim.ts'
+import { childrenOf, isFinished, settle, statusOf } from '../flow-rules.ts'
+import { SQLiteFile } from './file.ts'
+import { SQLiteJobs } from './jobs.ts'
+import { SQLiteLimits } from './limits.ts'
+import { SQLiteNodes } from './nodes.ts'
+import { SQLiteSchedules } from './schedules.ts'
+import {
+  type JobCounts,
+  type JobKey,
+  type JobState,
+  type JobStorage,
+  type NewJob,
+  type Outcome,
+  type SeenJob,
+  type StoredJob,
+  sweepJobsMax
+} from '../storage.ts'
+import type {
+  ChildFailurePolicy,
+  NewFlowJob,
+  NewSchedule,
+  SeenSchedule,
+  StoredChild,
+  StoredLimits,
+  StoredStatus
+} from '../storage-features.ts'
+
+/** Options of `new SQLiteStorage()`. */
+export interface SQLiteStorageOptions {
+  /** The database file, which is created if it does not exist. It must be on a local disk. */
+  readonly path: string
+  /**
+   * With `always`, the default, acknowledged calls survive a power loss. With `os`, they survive only a crash of the
+   * process, but are faster.
+   */
+  readonly flush?: 'always' | 'os' | undefined
+  /**
+   * The size limit for the data in the file; 16 GiB by default. Further jobs are rejected with `QUEUE_FULL`, while all
+   * other calls keep working. Kept results take at most a quarter of it.
+   */
+  readonly bytesMax?: Size | undefined
+  /** How long a call waits while another process writes, before it fails with `UNAVAILABLE`; `'10s'` by default. */
+  readonly timeout?: Duration | undefined
+  /** A clock for tests that control time; the system clock by default. */
+  readonly clock?: Clock | undefined
+}
+
+const defaultBytesMax = 16 * 1024 ** 3
+
+/**
+ * Stores jobs in a SQLite file, for any number of processes on one machine. After the first use of `keep`, keys,
+ * limits, flows or schedules, versions of this library without them can no longer change the file.
+ */
+export class SQLiteStorage implements JobStorage {
+  readonly isShared = true
+  readonly #bytesMax: number
+  readonly #file: SQLiteFile
+  readonly #jobs: SQLiteJobs
+  readonly #limits: SQLiteLimits
+  readonly #nodes: SQLiteNodes
+  readonly #schedules: SQLiteSchedules
+
+  /** @throws RingMQError  INVALID_ARGUMENT */
+  constructor (options: SQLiteStorageOptions) {
+    checkOptions(options, ['path', 'flush', 'bytesMax', 'timeout', 'clock'])
+    const { path, flush = 'always', bytesMax = defaultBytesMax, clock = systemClock } = options ?? {}
+    if (typeof path !== 'string' || path === '') throw invalidArgument('path', path, 'the name of a file')
+    if (flush !== 'always' && flush !== 'os') throw invalidArgument('flush', flush, "'always' or 'os'")
+    const warning = homeWarning(path)
+    if (warning !== undefined) process.emitWarning(warning, 'RingMQWarning')
+    this.#bytesMax = checkedBytes(bytesMax)
+    this.#file = new SQLiteFile(expandHome(path), flush, checkedTimeout(options.timeout))
+    this.#jobs = new SQLiteJobs(this.#file, clock)
+    this.#limits = new SQLiteLimits(this.#file, this.#jobs)
+    this.#nodes = new SQLiteNodes(this.#file, this.#jobs, this.#limits, this.#bytesMax)
+    this.#schedules = new SQLiteSchedules(this.#file, this.#jobs, this.#nodes)
+  }
+
+  async open (): Promise<void> {
+    await this.#file.open()
+  }
+
+  async close (): Promise<void> {
+    this.#file.close()
+  }
+
+  async put (jobs: readonly NewJob[]): Promise<number[]> {
+    return await this.#transact(() => {
+      this.#checkRoom()
+      return jobs.map(job => this.#nodes.holderOf(job) ?? this.#nodes.insert(job))
+    })
+  }
+
+  async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
+    return await this.#transact(() =>
+      this.#file.hasFeatures && topics.some(topic => this.#limits.applyTo(topic))
+        ? this.#limits.claim(topics, count, token)
+        : this.#jobs.claim(topics, count, token)
+    )
+  }
+
+  async finish (job: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
+    try {
+      return await this.#transact(() =>
+        this.#file.hasFeatures ? this.#nodes.settle(job.id, token, outcome) : this.#jobs.finish(job.id, token, outcome)
+      )
+    } catch (error) {
+      if ((error as RingMQError).code !== 'QUEUE_FULL' || outcome.to !== 'deleted' || !outcome.result?.length) {
+        throw error
+      }
+      // The disk has no space for the result, but the job must not run again for that.
+      return await this.finish(job, token, { to: 'deleted', isResultDropped: true })
+    }
+  }
+
+  async extend ({ id }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
+    return await this.#transact(() => this.#jobs.extend(id, token, progress))
+  }
+
+  /** It sweeps all topics, because one statement does that. */
+  async sweep (topics: readonly string[] = []): Promise<number> {
+    return await this.#transact(() => {
+      const count = this.#jobs.sweep()
+      if (!this.#file.hasFeatures) return this.#jobs.nextDeadlineMs()
+      for (const id of this.#jobs.overdue(sweepJobsMax - count)) this.#passDeadline(id)
+      return Math.min(
+        this.#nodes.removeExpired() ? 0 : Infinity,
+        this.#schedules.tick(() => this.#hasRoom()),
+        this.#limits.nextTokenMs(topics),
+        this.#jobs.nextDeadlineMs()
+      )
+    })
+  }
+
+  async find (id: number): Promise<SeenJob | undefined> {
+    return await this.#transact(() => this.#jobs.find(id))
+  }
+
+  async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
+    return await this.#transact(() => this.#jobs.first(topic, state, count))
+  }
+
+  async counts (topic?: string): Promise<Map<string, JobCounts>> {
+    return await this.#transact(() => this.#jobs.counts(topic))
+  }
+
+  async status (id: number): Promise<StoredStatus> {
+    return await this.#transact(() => statusOf(this.#nodes, this.#nodes.node(id)))
+  }
+
+  async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
+    return await this.#transact(() => {
+      this.#checkRoom()
+      return this.#nodes.holderOf(jobs.at(-1)!) ?? this.#nodes.insertFlow(jobs, onChildFailure)
+    })
+  }
+
+  async children (id: number): Promise<StoredChild[]> {
+    return await this.#transact(() => childrenOf(this.#nodes, this.#nodes.node(id)))
+  }
+
+  async setLimits (topic: string, limits: StoredLimits): Promise<void> {
+    await this.#transact(() => this.#limits.set(topic, limits))
+  }
+
+  async limits (topic: string): Promise<StoredLimits> {
+    return await this.#transact(() => ({ ...this.#limits.of(topic).limits }))
+  }
+
+  async setSchedule (schedule: NewSchedule): Promise<void> {
+    await this.#transact(() => this.#schedules.set(schedule, () => this.#checkRoom()))
+  }
+
+  async deleteSchedule (name: string): Promise<boolean> {
+    return await this.#transact(() => this.#file.hasFeatures && this.#schedules.delete(name))
+  }
+
+  async listSchedules (): Promise<SeenSchedule[]> {
+    return await this.#transact(() => this.#file.hasFeatures ? this.#schedules.list() : [])
+  }
+
+  #transact<T> (run: () => T): Promise<T> {
+    return this.#file.transact(() => {
+      this.#jobs.readClock()
+      return run()
+    })
+  }
+
+  #passDeadline (id: number): void {
+    const job = this.#nodes.node(id)
+    // An earlier job of this sweep may have cancelled it.
+    if (job === undefined || isFinished(job.state)) return
+    if (job.state === 'delayed') return this.#nodes.move(job, { to: 'ready', delayMs: 0 })
+    this.#jobs.countCrash(id)
+    settle(this.#nodes, job, expiredOutcome(job.attempts, this.#limits.of(job.topic).limits))
+  }
+
+  #hasRoom (): boolean {
+    if (this.#file.usedBytes <= this.#bytesMax) return true
+    if (this.#file.hasFeatures) this.#nodes.removeExpired()
+    return this.#file.usedBytes <= this.#bytesMax
+  }
+
+  #checkRoom (): void {
+    if (this.#hasRoom()) return
+    const message = `the jobs in ${this.#file.path} have reached their limit of ${this.#bytesMax} bytes`
+    throw new RingMQError('QUEUE_FULL', message, { canRetry: true })
+  }
+}
