@@ -1,7 +1,8 @@
 /**
  * The arguments of a queue's methods, and their validation. An invalid one throws a RingMQError, `INVALID_ARGUMENT`.
  */
-import { jobBounds } from '../base/domain/job-bounds.ts'
+import { bufferOf } from '../base/buffers.ts'
+import { jobDefaults, jobBounds } from '../base/domain/job-bounds.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem, sizeBytes } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { warnOnce } from '../client/warnings.ts'
@@ -46,13 +47,9 @@ export interface JobToPut extends PutOptions {
   readonly body: string | Uint8Array
 }
 
-const defaultPriority = 1024
-const priorityMax = 2 ** 32 - 1
-const defaultTtrMs = 60_000
 /** Ten years. A longer duration is assumed to be a mistake. */
 const durationMsMax = 3650 * 86_400_000
 const topicLengthMax = 200
-const bodyBytesMax = 16 * 1024 ** 2
 const uniqueIdBytesMax = 255
 /** For the options of BullMQ and of the command line. */
 const advice = new Map([
@@ -67,26 +64,26 @@ const advice = new Map([
 ])
 
 export function newJob ({ topic, body, priority, delay, ttr, uniqueId, key, keep }: JobToPut): NewJob {
-  const bytes = bufferOf('body', body)
-  if (bytes.length > bodyBytesMax) {
-    throw invalidArgument('body', `${bytes.length} bytes`, `at most ${bodyBytesMax} bytes`)
+  const bytes = checkedBuffer('body', body)
+  if (bytes.length > jobBounds.bodyBytesMax) {
+    throw invalidArgument('body', `${bytes.length} bytes`, `at most ${jobBounds.bodyBytesMax} bytes`)
   }
   warnIfSeconds('ttr', ttr)
   const job = {
     topic: checkedTopic(topic),
     body: bytes,
-    priority: checkedPriority(priority) ?? defaultPriority,
+    priority: checkedPriority(priority) ?? jobDefaults.priority,
     delayMs: checkedDuration('delay', delay, 0) ?? 0,
-    ttrMs: checkedDuration('ttr', ttr, 1) ?? defaultTtrMs,
+    ttrMs: checkedDuration('ttr', ttr, 1) ?? jobDefaults.ttrMs,
     uniqueId: checkedText('uniqueId', uniqueId, uniqueIdBytesMax)
   }
   if (key === undefined && keep === undefined) return job
   return { ...job, key: checkedText('key', key, jobBounds.keyBytesMax), keepMs: checkedKeep(keep) }
 }
 
-export function bufferOf (name: string, content: unknown): Buffer {
+export function checkedBuffer (name: string, content: unknown): Buffer {
   if (typeof content === 'string') return Buffer.from(content)
-  if (content instanceof Uint8Array) return Buffer.from(content.buffer, content.byteOffset, content.byteLength)
+  if (content instanceof Uint8Array) return bufferOf(content)
   throw invalidArgument(name, content, 'text or a Uint8Array; JSON.stringify makes text of an object')
 }
 
@@ -122,9 +119,9 @@ export function checkedTopics (topics: unknown): readonly string[] {
 export function checkedPriority (priority: unknown): number | undefined {
   if (
     priority === undefined ||
-    (Number.isInteger(priority) && (priority as number) >= 0 && (priority as number) <= priorityMax)
+    (Number.isInteger(priority) && (priority as number) >= 0 && (priority as number) <= jobBounds.priorityMax)
   ) return priority as number | undefined
-  throw invalidArgument('priority', priority, `whole numbers from 0 to ${priorityMax}`)
+  throw invalidArgument('priority', priority, `whole numbers from 0 to ${jobBounds.priorityMax}`)
 }
 
 export function checkedDuration (name: string, duration: Duration | undefined, msMin: number): number | undefined {

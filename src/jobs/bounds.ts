@@ -1,5 +1,4 @@
 /** The bounds that the library's storages share. Those of jobs' options and of flows are in `jobBounds`. */
-export const errorBytesMax = 256
 export const limitedTopicsMax = 10_000
 /** The budget for finished jobs, unless the storage has less space. */
 export const resultsMax = 1_000_000

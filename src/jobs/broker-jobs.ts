@@ -1,4 +1,6 @@
 /** Converts between the jobs of the brokers' client and those of a storage, which omit the fields that do not apply. */
+import { bufferOf } from '../base/buffers.ts'
+import { jobBounds } from '../base/domain/job-bounds.ts'
 import { tickOfRunKey } from '../base/timing/timing.ts'
 import { invalidArgument } from '../client/errors/error.ts'
 import type { ClaimedJob, SeenJob as JobSeen, TubeCounts, TubeLimits } from '../client/jobs/job-client.ts'
@@ -6,14 +8,10 @@ import type { JobStatus } from '../client/jobs/job-status.ts'
 import type { StoredChild, StoredLimits, StoredStatus } from './storage-features.ts'
 import { type JobCounts, type SeenJob, seenState, type StoredJob } from './storage.ts'
 
-const topicBytesMax = 200
-
 export function tubeOf (topic: string): string {
-  if (Buffer.byteLength(topic) <= topicBytesMax) return topic
-  throw invalidArgument('topic', topic, `with brokers at most ${topicBytesMax} bytes`)
+  if (Buffer.byteLength(topic) <= jobBounds.tubeBytesMax) return topic
+  throw invalidArgument('topic', topic, `with brokers at most ${jobBounds.tubeBytesMax} bytes`)
 }
-
-const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
 export function stored (
   { id, tube, body, priority, ttrMs, attempts, crashes, key, keepsResult, runKey }: ClaimedJob

@@ -1,13 +1,13 @@
 /** The arguments of results, flows, limits and schedules, and their validation. */
 import { jobBounds } from '../base/domain/job-bounds.ts'
-import { problemOfJobs } from '../base/domain/job-options.ts'
 import { scheduleNameProblem, timingProblem } from '../base/timing/timing.ts'
 import { type Duration, durationMs, requireObject } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { errorText } from '../client/errors/error-text.ts'
+import { flattenFlow, type FlowNode } from '../client/jobs/flow-tree.ts'
 import { type JobScheduleTiming, timingOf } from '../client/schedule-timing.ts'
 import {
-  bufferOf,
+  checkedBuffer,
   checkedCount,
   checkOptions,
   type JobToPut,
@@ -15,7 +15,6 @@ import {
   putOptionNames,
   warnIfSeconds
 } from './arguments.ts'
-import { errorBytesMax } from './bounds.ts'
 import type { ChildFailurePolicy, NewFlowJob, NewSchedule, StoredLimits } from './storage-features.ts'
 
 /** A job of a flow below its root. */
@@ -60,28 +59,21 @@ const rejection = (problem: string): RingMQError => new RingMQError('INVALID_ARG
 
 /** Returns the jobs with children before their parents. */
 export function newFlow (flow: Flow): { jobs: NewFlowJob[], onChildFailure: ChildFailurePolicy } {
-  const jobs: Array<NewFlowJob & { parent?: number | undefined }> = []
-  const add = (job: FlowChild, depth: number): number => {
-    requireObject('a job of a flow', job, "{ topic: 'resize', body: 'cat.png' }")
-    checkOptions(job, depth === 1 ? [...childNames, 'onChildFailure'] : childNames)
-    const { children = [] } = job
-    if (!Array.isArray(children)) throw invalidArgument('children', children, 'a list of jobs')
-    // The walk checks these two bounds itself, because the objects may form a cycle or share their children.
-    const { flowDepthMax, flowJobsMax } = jobBounds
-    if (depth > flowDepthMax) throw rejection(`a flow is more than ${flowDepthMax} jobs deep; split it`)
-    const indexes = Array.from(children, child => add(child, depth + 1))
-    if (jobs.length === flowJobsMax) throw rejection(`a flow has more than ${flowJobsMax} jobs; split it`)
-    for (const index of indexes) jobs[index]!.parent = jobs.length
-    return jobs.push(newJob(job)) - 1
-  }
-  add(flow, 1)
+  const jobs = flattenFlow(flow, { read: readFlowJob, errorOf: rejection })
   const { onChildFailure = 'fail' } = flow
   if (onChildFailure !== 'fail' && onChildFailure !== 'run') {
     throw invalidArgument('onChildFailure', onChildFailure, "'fail' or 'run'")
   }
-  const problem = problemOfJobs(jobs.map(({ body, parent, uniqueId = '' }) => ({ body, parent, ownId: uniqueId })))
-  if (problem !== undefined) throw rejection(problem)
   return { jobs, onChildFailure }
+}
+
+function readFlowJob (node: unknown, path: string): FlowNode<NewFlowJob> {
+  const job = node as FlowChild
+  requireObject('a job of a flow', job, "{ topic: 'resize', body: 'cat.png' }")
+  checkOptions(job, path === '' ? [...childNames, 'onChildFailure'] : childNames)
+  const { children = [] } = job
+  if (!Array.isArray(children)) throw invalidArgument('children', children, 'a list of jobs')
+  return { job: newJob(job), children }
 }
 
 export function newSchedule (name: string, job: ScheduledJob, options: JobScheduleTiming): NewSchedule {
@@ -127,7 +119,7 @@ export const limitsOf = ({ perMs, ...limits }: StoredLimits): Limits =>
 
 /** @throws RingMQError  INVALID_ARGUMENT; MESSAGE_TOO_LARGE */
 export function checkedContent (name: 'result' | 'progress', content: string | Uint8Array): Buffer {
-  const bytes = bufferOf(name, content)
+  const bytes = checkedBuffer(name, content)
   const bytesMax = name === 'result' ? jobBounds.resultBytesMax : jobBounds.progressBytesMax
   if (name === 'progress' && bytes.length === 0) throw invalidArgument(name, content, 'at least one byte')
   if (bytes.length <= bytesMax) return bytes
@@ -139,4 +131,4 @@ export function checkedContent (name: 'result' | 'progress', content: string | U
 
 /** Returns the text that a storage keeps as a job's last error. */
 export const lastErrorOf = (error: unknown): string | undefined =>
-  errorText(error, errorBytesMax).toWellFormed() || undefined
+  errorText(error, jobBounds.errorBytesMax).toWellFormed() || undefined

@@ -2,8 +2,6 @@
 import { schedulesLevel } from '../base/versions.ts'
 import { bool, byteString, int16, int32, int64, int8, string } from './schema.ts'
 
-/** Brokers cut the text of a worker's error to this many bytes. */
-export const jobErrorBytesMax = 256
 /** The most jobs or ids in one list of a request. */
 export const requestJobsMax = 10_000
 

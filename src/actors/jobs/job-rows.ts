@@ -1,4 +1,5 @@
 /** Reads what a row of `__jobs` means: whether it is a job, and what its optional columns stand for. */
+import { hasOptions } from '../../base/domain/job-options.ts'
 import type { OptionalColumns } from '../../pending/optional-columns.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
 import type { JobOutcome, NewJob } from './messages.ts'
@@ -37,7 +38,7 @@ export const keepsResult = ({ optional }: Rows, row: number): boolean =>
  */
 export function optionalColumnsOf (job: NewJob, parent: number, isInFlow: boolean): OptionalColumns | undefined {
   const { key, keepMs, onChildFailure = 'fail' } = job
-  if (!isInFlow && key === undefined && keepMs === undefined && job.onChildFailure === undefined) return undefined
+  if (!isInFlow && !hasOptions(job)) return undefined
   const hasPolicy = isInFlow || job.onChildFailure !== undefined
   return { key, keepMs, parent, onChildFailure: hasPolicy ? StoredPolicy[onChildFailure] : 0 }
 }

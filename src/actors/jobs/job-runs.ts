@@ -4,6 +4,7 @@
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Offset } from '../../base/domain/ids.ts'
+import { jobBounds, isTubeName } from '../../base/domain/job-bounds.ts'
 import { problemOfJobs } from '../../base/domain/job-options.ts'
 import { runKey } from '../../base/timing/timing.ts'
 import type { EntryWriter } from '../../pending/entries.ts'
@@ -16,9 +17,7 @@ import type { JobParts } from './job-parts.ts'
 import { ttrMsMax } from './messages.ts'
 import { atOnce, type NewJobs } from './new-jobs.ts'
 
-const tubeBytesMax = 200
-const priorityMax = 2 ** 32 - 1
-const bodyBytesMax = 16 << 20
+const { tubeBytesMax, priorityMax, bodyBytesMax } = jobBounds
 
 export interface JobRunsOptions extends Pick<JobParts, 'replica' | 'access' | 'rows' | 'bodies'> {
   readonly state: { highestJob: number }
@@ -79,7 +78,7 @@ const isRunning = (rows: Rows, run: number, tube: string): boolean =>
   rows.state(run) === RowState.reserved || (rows.state(run) === RowState.job && rows.jobs!.tube(run) === tube)
 
 function problemOf ({ tube, priority, ttrMs, jobKey, keepMs, value, key, headers }: RunTemplate): string | undefined {
-  if (tube === '' || Buffer.byteLength(tube) > tubeBytesMax) {
+  if (!isTubeName(tube)) {
     return `a schedule needs a topic, or a tube of 1 to ${tubeBytesMax} bytes`
   }
   if (value === null || key !== null || headers.length > 0) return 'a job has a body, and no headers or message key'

@@ -11,7 +11,7 @@ import {
   optional
 } from '../../base/encoding/guards.ts'
 import type { ActorId } from '../../base/domain/ids.ts'
-import { jobBounds } from '../../base/domain/job-bounds.ts'
+import { isTubeName, jobBounds } from '../../base/domain/job-bounds.ts'
 import { problemOfJobs } from '../../base/domain/job-options.ts'
 import { remoteKind as kind } from '../../replica/remote-kind.ts'
 import type { RemoteKind, RemoteKinds } from '../../replica/link-messages.ts'
@@ -66,8 +66,7 @@ const mayFlag = optional(isBoolean)
 const isId = integerOf(1)
 const isUint32 = integerOf(0, 2 ** 32 - 1)
 /** A tube name has at most 200 bytes of UTF-8, which fits into a log entry. */
-const isTube: Guard<string> = (value): value is string =>
-  typeof value === 'string' && value.length > 0 && Buffer.byteLength(value) <= 200
+const isTube: Guard<string> = (value): value is string => typeof value === 'string' && isTubeName(value)
 const isTubeOrNone: Guard<string> = (value): value is string => value === '' || isTube(value)
 const isState = oneOf<JobState>('ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done')
 const isErrorCode = integerOf(-1, 2 ** 15 - 1)

@@ -1,6 +1,13 @@
-/** The bounds of a job's options, results and flows. Clients, gateways and the leader check the same numbers. */
+/** The bounds and defaults of jobs. Clients, gateways, the leader and the job library share them. */
 
 export const jobBounds = {
+  /** The maximum length of a tube's name, in beanstalkd and in the log format. */
+  tubeBytesMax: 200,
+  priorityMax: 2 ** 32 - 1,
+  /** The highest value of `jobs_max_bytes`: no broker accepts a larger job. */
+  bodyBytesMax: 16 * 2 ** 20,
+  /** The text of a worker's error is cut to this size. */
+  errorBytesMax: 256,
   keyBytesMax: 200,
   keepMsMax: 7 * 24 * 3_600_000,
   resultBytesMax: 64 * 1024,
@@ -16,3 +23,7 @@ export const jobBounds = {
   /** A broker's row counts attempts in 16 bits, so a higher limit would never be reached. */
   attemptsMax: 0xffff
 } as const
+
+export const jobDefaults = { priority: 1024, ttrMs: 60_000 } as const
+
+export const isTubeName = (name: string): boolean => name !== '' && Buffer.byteLength(name) <= jobBounds.tubeBytesMax

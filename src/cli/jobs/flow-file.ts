@@ -21,7 +21,7 @@ export function parseFlow (bytes: Uint8Array): NewJob[] {
   if (onChildFailure !== 'fail' && onChildFailure !== 'run') {
     reject('onChildFailure', String(onChildFailure), 'fail, run')
   }
-  return flattenFlow(root, onChildFailure, { read: readJob, errorOf })
+  return flattenFlow(root, { read: readJob, errorOf }).map(job => ({ ...job, onChildFailure }))
 }
 
 function objectAt (node: unknown, path: string): Record<string, unknown> {
@@ -29,7 +29,7 @@ function objectAt (node: unknown, path: string): Record<string, unknown> {
   throw errorOf(`${path.slice(0, -1) || 'the flow'} must be an object such as {"tube": "emails", "body": "hello"}`)
 }
 
-function readJob (node: unknown, path: string): FlowNode {
+function readJob (node: unknown, path: string): FlowNode<NewJob> {
   const { tube, body = '', children = [], ...options } = objectAt(node, path)
   const flags: Record<string, string> = {}
   for (const [name, value] of Object.entries(options)) {

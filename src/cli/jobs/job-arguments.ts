@@ -1,8 +1,7 @@
 /** Parses and validates the arguments of the `jobs` commands before any request is sent. */
-import { jobBounds } from '../../base/domain/job-bounds.ts'
+import { jobDefaults, isTubeName, jobBounds } from '../../base/domain/job-bounds.ts'
 import { cutText } from '../../base/text/cut.ts'
 import type { JobToFinish, NewJob } from '../../client/jobs/job-client.ts'
-import { jobErrorBytesMax } from '../../protocol/jobs.ts'
 import type { ClientFlags } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { parseSpan, reject } from '../terminal/times.ts'
@@ -31,19 +30,15 @@ export interface JobsFlags extends ClientFlags {
   readonly clear?: boolean
 }
 
-const defaultPriority = 1024
-const defaultTtrMs = 60_000
-const tubeBytesMax = 200
 const ownIdBytesMax = 255
-const priorityMax = 2 ** 32 - 1
 /** A duration above ten years is assumed to be a mistake. */
 const spanMaxMs = 3650 * 86_400_000
 
 export function checkTubes (names: readonly string[]): void {
-  const wrong = names.find(name => !hasBytes(name, tubeBytesMax))
+  const wrong = names.find(name => !isTubeName(name))
   if (wrong !== undefined) {
     throw new CliError(
-      `${JSON.stringify(wrong)} is not a valid tube name; allowed: 1 to ${tubeBytesMax} bytes`,
+      `${JSON.stringify(wrong)} is not a valid tube name; allowed: 1 to ${jobBounds.tubeBytesMax} bytes`,
       exitCode.usage
     )
   }
@@ -62,9 +57,9 @@ export function parseJobShape (
   checkTubes([tube])
   return {
     tube,
-    priority: priority === undefined ? defaultPriority : parsePriority(nameOf('priority'), priority),
+    priority: priority === undefined ? jobDefaults.priority : parsePriority(nameOf('priority'), priority),
     delayMs: delay === undefined ? 0 : parseJobSpan(nameOf('delay'), delay),
-    ttrMs: ttr === undefined ? defaultTtrMs : parseJobSpan(nameOf('ttr'), ttr, 1),
+    ttrMs: ttr === undefined ? jobDefaults.ttrMs : parseJobSpan(nameOf('ttr'), ttr, 1),
     uniqueId: ownId === undefined ? undefined : checkText(nameOf('ownId'), ownId, ownIdBytesMax),
     key: key === undefined ? undefined : checkText(nameOf('key'), key, jobBounds.keyBytesMax),
     keepMs: keep === undefined ? undefined : parseKeep(nameOf('keep'), keep)
@@ -88,15 +83,15 @@ export function parseReport ({ error, result, progress }: JobsFlags): Pick<JobTo
   if (value !== undefined && value.length > bytesMax) {
     throw new CliError(`${flag} has ${value.length} bytes; allowed: up to ${bytesMax}`, exitCode.usage)
   }
-  return { error: error === undefined ? undefined : cutText(error, jobErrorBytesMax), value }
+  return { error: error === undefined ? undefined : cutText(error, jobBounds.errorBytesMax), value }
 }
 
 const hasBytes = (text: string, bytesMax: number): boolean => text !== '' && Buffer.byteLength(text) <= bytesMax
 
 function parsePriority (flag: string, text: string): number {
-  return /^\d{1,10}$/.test(text) && Number(text) <= priorityMax
+  return /^\d{1,10}$/.test(text) && Number(text) <= jobBounds.priorityMax
     ? Number(text)
-    : reject(flag, text, `a whole number from 0 to ${priorityMax}`)
+    : reject(flag, text, `a whole number from 0 to ${jobBounds.priorityMax}`)
 }
 
 /** Parses a duration of up to ten years into milliseconds. */

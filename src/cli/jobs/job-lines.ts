@@ -1,10 +1,9 @@
 /** Reads the bodies of jobs from the lines of a file or of stdin. */
+import { jobBounds } from '../../base/domain/job-bounds.ts'
 import { markedEncoding } from '../../base/text/text-encoding.ts'
 import { noteEncoding } from '../terminal/input.ts'
 import { LineSplitter } from '../terminal/lines.ts'
 
-/** The upper bound of `jobs_max_bytes`: no broker accepts a larger job. */
-export const bodyBytesMax = 16 * 2 ** 20
 /** The maximum number of jobs per request. Each request is stored atomically. */
 const batchJobsMax = 1000
 const utf8MarkBytes = 3
@@ -29,7 +28,7 @@ export async function* jobLines (input: AsyncIterable<Buffer>, isFile: boolean):
     }
   }
 
-  const splitter = new LineSplitter(bodyBytesMax)
+  const splitter = new LineSplitter(jobBounds.bodyBytesMax)
   let isFirst = true
   for await (const chunk of input) {
     yield* batchesOf(bodiesOf(splitter.lines(isFirst ? withoutMark(chunk) : chunk)))

@@ -4,6 +4,7 @@
  */
 import { createReadStream } from 'node:fs'
 import { addAbortSignal } from 'node:stream'
+import { jobBounds } from '../../base/domain/job-bounds.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { JobClient } from '../../client/jobs/job-client.ts'
 import { placeOf, type Session } from '../client-session.ts'
@@ -11,7 +12,7 @@ import { CliError, describeFailure, exitCode } from '../failure.ts'
 import { openFile, readBytes } from '../terminal/input.ts'
 import { parseFlow } from './flow-file.ts'
 import { type JobsFlags, parseJobShape } from './job-arguments.ts'
-import { bodyBytesMax, jobLines } from './job-lines.ts'
+import { jobLines } from './job-lines.ts'
 import { printNote } from '../terminal/output.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
@@ -45,7 +46,7 @@ export async function putJobs (
     const bodies = text !== undefined
       ? [[Buffer.from(text)]]
       : whole
-      ? [[await wholeOf(inputOf(path, whole, stop.signal), bodyBytesMax)]]
+      ? [[await wholeOf(inputOf(path, whole, stop.signal), jobBounds.bodyBytesMax)]]
       : jobLines(inputOf(path, whole, stop.signal), path !== undefined)
     for await (const batch of bodies) {
       open = batch.length

@@ -1,5 +1,6 @@
 /** Formats jobs and tubes for the `jobs` commands, as tables or as JSON. */
 import { isUtf8 } from 'node:buffer'
+import { bufferOf } from '../../base/buffers.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
@@ -180,5 +181,3 @@ export const statusAsJson = ({ result, progress, resultDropped, ...job }: JobSta
   ...result !== undefined && bytesAsJson('result', result),
   ...progress !== undefined && bytesAsJson('progress', progress)
 })
-
-const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

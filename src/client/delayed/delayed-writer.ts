@@ -2,6 +2,7 @@
  * Writes delayed and half messages to any topic. It batches them by partition, and uses sequence numbers so that a
  * retry stores no duplicates.
  */
+import { bytesOrNull } from '../../base/buffers.ts'
 import { systemClock } from '../../base/clock.ts'
 import type { delayedProduce } from '../../protocol/apis/delayed-produce.ts'
 import type { halfPrepare } from '../../protocol/apis/half-prepare.ts'
@@ -130,7 +131,7 @@ export class DelayedWriter {
   /** Appends a message to the open batch of its partition, and returns that batch. */
   #add (topic: KnownTopic, named: number | undefined, message: RawMessage, delay: Delay): QueuedBatch<Batch, Stored> {
     const { header, value: when, ownId } = delay
-    const [key, value] = [bytesOf(message.key), bytesOf(message.value)]
+    const [key, value] = [bytesOrNull(message.key), bytesOrNull(message.value)]
     const headers = this.#headers.fill(message)
     headers.add(header, String(when))
     addConditions(headers, delay)
@@ -242,8 +243,4 @@ async function resend (
   }
   for (const [position, index] of left.entries()) results[index] = sent.rejection ?? position
   return { ...sent, results }
-}
-
-function bytesOf (value: string | Uint8Array | null | undefined): Uint8Array | null {
-  return typeof value === 'string' ? Buffer.from(value) : value ?? null
 }

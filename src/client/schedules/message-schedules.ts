@@ -1,11 +1,12 @@
 /** Sets, deletes and lists the schedules of topics. Each request may be repeated after a change of leader. */
+import { bytesOrNull } from '../../base/buffers.ts'
 import type { Timing } from '../../base/timing/timing.ts'
 import type { RequestToWrite } from '../../protocol/api.ts'
 import { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'
 import { scheduleList } from '../../protocol/apis/schedule-list.ts'
 import { scheduleSet } from '../../protocol/apis/schedule-set.ts'
 import type { Admission } from '../admission.ts'
-import type { Bytes, RawMessage } from '../arguments.ts'
+import type { RawMessage } from '../arguments.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { retrying } from '../deadlines.ts'
@@ -50,10 +51,10 @@ export class MessageSchedules {
         partition,
         name,
         timing,
-        key: bytesOf(key),
-        value: bytesOf(value),
+        key: bytesOrNull(key),
+        value: bytesOrNull(value),
         headers: Object.entries(headers).flatMap(([key, values]) =>
-          [values].flat().map(value => ({ key, value: bytesOf(value) }))
+          [values].flat().map(value => ({ key, value: bytesOrNull(value) }))
         )
       })
       return describe(topic, partition, schedules[0]!)
@@ -137,8 +138,6 @@ async function inEach<T> (partitions: readonly number[], ask: (partition: number
   }
   return results.flat()
 }
-
-const bytesOf = (bytes: Bytes | null): Uint8Array | null => typeof bytes === 'string' ? Buffer.from(bytes) : bytes
 
 function describe (topic: string, partition: number, row: ScheduleRow): Schedule {
   const { name, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes } = row

@@ -1,5 +1,6 @@
 /** Converts between bytes and their forms in JSON, and serves bytes as downloads. */
 import { isUtf8 } from 'node:buffer'
+import { bufferOf } from '../../base/buffers.ts'
 import { parseExactly } from './exact-json.ts'
 import { invalid } from './problem.ts'
 import type { Bytes, BytesIn } from './schemas/common.ts'
@@ -8,8 +9,6 @@ export interface Showing {
   readonly as: 'text' | 'json' | 'base64'
   readonly truncate?: number | undefined
 }
-
-export const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
 
 export function showBytes (bytes: Uint8Array, { as, truncate = Infinity }: Showing): Bytes {
   const size = bytes.length

@@ -216,6 +216,3 @@ function failure (error: unknown, path: string): RingMQError {
     cause: error
   })
 }
-
-/** Returns a blob as a Buffer, without a copy. */
-export const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)

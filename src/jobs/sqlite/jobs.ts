@@ -6,9 +6,10 @@
  * kicks. A ready job with a key has the state `keyed`, so that a claim finds the jobs without one at once. Bodies are
  * in a separate table, because each change of a job would otherwise rewrite its body.
  */
+import { bufferOf } from '../../base/buffers.ts'
 import type { Clock } from '../../base/clock.ts'
 import { isFinished, type NodeState, withOptions } from '../flow-rules.ts'
-import { bufferOf, limit, type SQLiteFile, type SQLValue } from './file.ts'
+import { limit, type SQLiteFile, type SQLValue } from './file.ts'
 import {
   expiredText,
   isPostponed,

@@ -1,4 +1,5 @@
 /** The jobs in a SQLite file with their results, relatives and lanes. A finished job has its result as its body. */
+import { bufferOf } from '../../base/buffers.ts'
 import {
   admitResult,
   childCounts,
@@ -10,7 +11,7 @@ import {
   type Move,
   settle
 } from '../flow-rules.ts'
-import { bufferOf, limit, type SQLiteFile } from './file.ts'
+import { limit, type SQLiteFile } from './file.ts'
 import type { Head, SQLiteJobs } from './jobs.ts'
 import type { SQLiteLimits } from './limits.ts'
 import { type NewJob, type Outcome, sweepJobsMax } from '../storage.ts'

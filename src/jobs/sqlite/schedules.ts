@@ -1,9 +1,10 @@
 /**
  * The schedules in a SQLite file. Whichever process sweeps first takes a step, in the transaction that puts its job.
  */
+import { bufferOf } from '../../base/buffers.ts'
 import { aheadMsMax, type Position, Timetable } from '../../base/timing/timetable.ts'
 import { ruleOf, schedulesMax, timingOfRule } from '../../base/timing/timing.ts'
-import { bufferOf, type SQLiteFile } from './file.ts'
+import { type SQLiteFile } from './file.ts'
 import type { SQLiteJobs } from './jobs.ts'
 import type { SQLiteNodes } from './nodes.ts'
 import type { NewSchedule, SeenSchedule } from '../storage-features.ts'

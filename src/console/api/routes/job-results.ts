@@ -1,6 +1,7 @@
 /** The routes for the flows, statuses, results and progress of jobs. */
 import * as v from 'valibot'
 import { flattenFlow, type FlowNode } from '../../../client/jobs/flow-tree.ts'
+import type { NewJob } from '../../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../../client/jobs/job-status.ts'
 import type { Door } from '../../door.ts'
 import { attachment, bytesFrom, showBytes, type Showing } from '../bytes.ts'
@@ -13,11 +14,11 @@ const childSchema = v.strictObject(schemas.flowJob)
 
 export const jobResultRoutes = [
   route(schemas.putFlow, async ({ jobs }, { body: { onChildFailure, ownId, ...root } }) => {
-    const flow = flattenFlow(root, onChildFailure, {
+    const flow = flattenFlow(root, {
       read: (node, path) => path === '' ? flowNode(root, ownId) : flowNode(checkChild(node, path)),
       errorOf: invalid
     })
-    return (await jobs.put(flow)).at(-1)!
+    return (await jobs.put(flow.map(job => ({ ...job, onChildFailure })))).at(-1)!
   }),
 
   route(schemas.getStatus, async (door, { params: { id }, query }) => {
@@ -58,7 +59,7 @@ function checkChild (node: unknown, path: string): FlowJob {
   throw invalid(`${`${path}${v.getDotPath(issue) ?? ''}`.replace(/\.$/, '')}: ${issue.message}`)
 }
 
-function flowNode ({ body, delay, ttr, keep, children, ...job }: FlowJob, uniqueId?: string): FlowNode {
+function flowNode ({ body, delay, ttr, keep, children, ...job }: FlowJob, uniqueId?: string): FlowNode<NewJob> {
   const bytes = Buffer.from(bytesFrom(body)!)
   return { job: { ...job, body: bytes, delayMs: delay, ttrMs: ttr, keepMs: keep || undefined, uniqueId }, children }
 }

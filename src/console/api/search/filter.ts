@@ -1,7 +1,8 @@
 /** The filters of a search. They are data, never code or regular expressions, so their cost is linear. */
+import { bufferOf } from '../../../base/buffers.ts'
 import { shown } from '../../../client/errors/error.ts'
 import type { ReceivedMessage } from '../../../client/reader/fetched-messages.ts'
-import { bufferOf, jsonIn } from '../bytes.ts'
+import { jsonIn } from '../bytes.ts'
 import { digitsOf } from '../exact-json.ts'
 import { invalid } from '../problem.ts'
 

@@ -1,5 +1,6 @@
 /** Finds the matching messages in fetched batches. */
 import { setImmediate } from 'node:timers/promises'
+import { bufferOf } from '../../../base/buffers.ts'
 import { systemClock } from '../../../base/clock.ts'
 import {
   batchesIn,
@@ -10,7 +11,7 @@ import {
   type ReceivedMessage
 } from '../../../client/reader/fetched-messages.ts'
 import { batchBytesOf, maxTimestampOf, nextOffsetOf } from '../../../record/record-batch.ts'
-import { bufferOf, type Showing, showContent } from '../bytes.ts'
+import { type Showing, showContent } from '../bytes.ts'
 import type { Message } from '../schemas/messages.ts'
 import type { Filter } from './filter.ts'
 

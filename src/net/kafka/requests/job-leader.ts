@@ -15,10 +15,6 @@ import { askOne } from './ask-one.ts'
 export const deadlineMs = 30_000
 export const waitMsMax = 60_000
 const makeTopicMs = 5000
-/** The maximum length of a tube name, in beanstalkd and in the log format. */
-const tubeBytesMax = 200
-
-export const isTube = (name: string): boolean => name !== '' && Buffer.byteLength(name) <= tubeBytesMax
 
 /** Returns the client for a request whose rights the leader checks, or undefined if security is off. */
 export function callerOf ({ session }: Exchange, { gateway }: RequestContext): JobCaller | undefined {

@@ -15,7 +15,7 @@ import {
   type TubesListed
 } from '../../../actors/jobs/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
-import { jobBounds } from '../../../base/domain/job-bounds.ts'
+import { isTubeName, jobBounds } from '../../../base/domain/job-bounds.ts'
 import { problemOfJobs } from '../../../base/domain/job-options.ts'
 import { cutText } from '../../../base/text/cut.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
@@ -28,7 +28,6 @@ import type { jobTubes } from '../../../protocol/apis/job-tubes.ts'
 import {
   childFailurePolicies,
   finishActions,
-  jobErrorBytesMax,
   jobOutcomes,
   jobStates,
   requestJobsMax,
@@ -44,7 +43,6 @@ import {
   callerOf,
   copyOf,
   deadlineMs,
-  isTube,
   leaderFor,
   leaderOf,
   reject,
@@ -54,7 +52,6 @@ import {
 import { undeliverableCode } from './undeliverable.ts'
 
 const tubesMax = 100_000
-const uint32Max = 2 ** 32 - 1
 
 export function handleJobPut (
   exchange: Exchange,
@@ -63,7 +60,8 @@ export function handleJobPut (
 ): boolean {
   const isValid = requested.length <= requestJobsMax &&
     requested.every(({ tube, priority, delayMs, ttrMs, ownId, onChildFailure }) =>
-      isTube(tube) && Buffer.byteLength(ownId) <= idempotencyKeyBytesMax && priority >= 0 && priority <= uint32Max &&
+      isTubeName(tube) && Buffer.byteLength(ownId) <= idempotencyKeyBytesMax && priority >= 0 &&
+      priority <= jobBounds.priorityMax &&
       delayMs >= 0 && ttrMs >= 0 && ttrMs <= ttrMsMax && onChildFailure in childFailurePolicies
     )
   if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
@@ -94,7 +92,7 @@ export function handleJobReserve (
   { tubes, id, limit, token, maxWaitMs, endsWait }: RequestOf<typeof jobReserve>,
   context: RequestContext
 ): boolean {
-  if (token <= 0 || (id === 0 && !endsWait && (tubes.length === 0 || !tubes.every(isTube)))) {
+  if (token <= 0 || (id === 0 && !endsWait && (tubes.length === 0 || !tubes.every(isTubeName)))) {
     return reject(exchange, ErrorCode.INVALID_REQUEST)
   }
   const target = leaderFor(exchange, context)
@@ -120,7 +118,7 @@ export function handleJobFinish (
   const { jobs } = request
   const isValid = jobs.length <= requestJobsMax &&
     jobs.every(({ to, delayMs, priority }) =>
-      to in finishActions && delayMs >= 0 && priority >= -1 && priority <= uint32Max
+      to in finishActions && delayMs >= 0 && priority >= -1 && priority <= jobBounds.priorityMax
     )
   if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if (exchange.version > 0) {
@@ -177,7 +175,7 @@ export function handleJobFind (
   context: RequestContext
 ): boolean {
   const wanted = jobStates[state]
-  if (wanted === undefined || (id === 0 && !isTube(tube))) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if (wanted === undefined || (id === 0 && !isTubeName(tube))) return reject(exchange, ErrorCode.INVALID_REQUEST)
   return askLeader<JobFound>(exchange, context, {
     kind: 'find-job',
     id,
@@ -198,7 +196,7 @@ export function handleJobTubes (
   context: RequestContext
 ): boolean {
   const lists = kick <= 0 && pauseMs < 0
-  if ((tube !== '' || !lists) && !isTube(tube)) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if ((tube !== '' || !lists) && !isTubeName(tube)) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if (lists) {
     return askLeader<TubesListed>(exchange, context, {
       kind: 'list-tubes',
@@ -230,13 +228,13 @@ export function handleJobLimits (
   { tube, ...limits }: RequestOf<typeof jobLimits>,
   context: RequestContext
 ): boolean {
-  if (!isTube(tube)) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if (!isTubeName(tube)) return reject(exchange, ErrorCode.INVALID_REQUEST)
   return rejectsForLevel(exchange, context) ||
     askLeader<JobDone>(exchange, context, { kind: 'set-limits', tube, limits }, reply => reply)
 }
 
 /** A long text is cut rather than rejected, because ending a reservation must always work. */
-const errorOf = (text: string): string | undefined => text === '' ? undefined : cutText(text, jobErrorBytesMax)
+const errorOf = (text: string): string | undefined => text === '' ? undefined : cutText(text, jobBounds.errorBytesMax)
 
 function tooLarge ({ jobs }: RequestOf<typeof jobFinish>): string | undefined {
   const { resultBytesMax, progressBytesMax } = jobBounds
