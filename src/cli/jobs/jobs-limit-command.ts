@@ -32,13 +32,13 @@ const changesOf = ({ concurrency, keyConcurrency, rate, burst, attempts }: JobsF
   // The burst of the previous rate would not suit a new one.
   ...rate !== undefined && { ...parseRate(rate), burst: 0 },
   ...burst !== undefined && { burst: parseLimit('--burst', burst) },
-  ...attempts !== undefined && { attemptsMax: parseLimit('--attempts', attempts) }
+  ...attempts !== undefined && { attemptsMax: parseLimit('--attempts', attempts, jobBounds.attemptsMax) }
 })
 
-function parseLimit (flag: string, text: string): number {
-  return /^\d{1,10}$/.test(text) && Number(text) <= jobBounds.limitMax
+function parseLimit (flag: string, text: string, max: number = jobBounds.limitMax): number {
+  return /^\d{1,10}$/.test(text) && Number(text) <= max
     ? Number(text)
-    : reject(flag, text, `a whole number up to ${jobBounds.limitMax}, or 0 for no limit`)
+    : reject(flag, text, `a whole number up to ${max}, or 0 for no limit`)
 }
 
 function parseRate (text: string): Pick<TubeLimits, 'rate' | 'perMs'> {

@@ -331,6 +331,7 @@ t.test('limits are changed one by one, and stats names the one that holds jobs b
   })
   t.match(await run('limit', 'mail', '--rate', '5/1h'), { code: 2, stderr: /up to a minute/ })
   t.match(await run('limit', 'mail', '--rate', '0', '--burst', '5'), { code: 2, stderr: /--burst needs --rate/ })
+  t.match(await run('limit', 'mail', '--attempts', '65536'), { code: 2, stderr: /--attempts.* up to 65535/ })
   await run('limit', 'mail', '--rate', '0')
   for (const body of ['a', 'b']) await put('mail', body, '--key', 'anna')
   await run('reserve', 'mail', '--then', 'keep')
