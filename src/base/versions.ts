@@ -65,6 +65,15 @@ export const consoleLevel = 12
  */
 export const schedulesLevel = 13
 
+/**
+ * Returns why a cluster below {@link schedulesLevel} rejects a request, or undefined if its level suffices.
+ * @param features  the subject of the sentence, in the plural
+ */
+export function schedulesLevelProblem (features: string, featureLevel: number): string | undefined {
+  if (featureLevel >= schedulesLevel) return undefined
+  return `${features} need feature level ${schedulesLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
+}
+
 /** The level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 

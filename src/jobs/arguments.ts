@@ -2,7 +2,7 @@
  * The arguments of a queue's methods, and their validation. An invalid one throws a RingMQError, `INVALID_ARGUMENT`.
  */
 import { bufferOf } from '../base/buffers.ts'
-import { jobDefaults, jobBounds } from '../base/domain/job-bounds.ts'
+import { jobBounds, jobDefaults } from '../base/domain/job-bounds.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem, sizeBytes } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { warnOnce } from '../client/warnings.ts'

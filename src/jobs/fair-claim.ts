@@ -12,7 +12,7 @@ export interface Lane {
   readonly key: string
   /** The priority of its first job. */
   readonly priority: number
-  /** It increases each time that a lane of the topic is served or created. */
+  /** The turn in which the lane was created or last served. Later turns have higher numbers. */
   readonly served: number
 }
 
@@ -45,7 +45,7 @@ export function claimFairly (topics: readonly FairTopic[], count: number): numbe
   return pickers.map(({ taken }) => taken)
 }
 
-/** Its rank is the priority, its subrank the number of reservations, and its id the time when it was served. */
+/** A lane in the heap: its rank is the priority, its subrank the number of reservations, and its id its turn. */
 interface Candidate extends HeapItem {
   readonly key: string
   readonly subrank: number

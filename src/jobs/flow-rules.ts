@@ -188,7 +188,7 @@ export function admitResult (budget: ResultBudget, outcome: Outcome): { result: 
 export const finishedJobBytes = 500
 
 /**
- * Adds what a worker must know of a job's options.
+ * Adds the options that the job's worker needs.
  * @param runKey  the job's unique id, if a schedule has put it
  */
 export const withOptions = (

@@ -1,5 +1,5 @@
 /**
- * An error that no retry can mend. If a task's handler throws it, the job is buried at once.
+ * An error that no retry can fix. If a task's handler throws it, the job is buried at once.
  *
  * @example throw new PermanentError(`no user has the id ${id}`)
  */

@@ -1,10 +1,10 @@
-/** The sweeps that no caller awaits. Waiting workers sweep before each claim, and this module while they are busy. */
+/** Background sweeps. Waiting workers sweep before each claim, so this module sweeps while they are busy. */
 import type { RingMQError } from '../client/errors/error.ts'
 import { warnOnce } from '../client/warnings.ts'
 import type { HeldJobs } from './held-jobs.ts'
 import type { JobStorage } from './storage.ts'
 
-/** It is well below the shortest window of a schedule, so that no tick counts as missed. */
+/** The pause is well below the shortest window of a schedule, so that no tick counts as missed. */
 const busyPauseMs = 500
 
 /**

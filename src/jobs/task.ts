@@ -56,7 +56,7 @@ export interface TaskRun {
   readonly progress: (progress: unknown) => void
   /**
    * Returns what has become of the job's children in a flow, in the order in which they were put. Their results are
-   * parsed as JSON. One that is no JSON comes as a string, or as a Buffer if it is not UTF-8.
+   * parsed as JSON. A result that is not JSON comes as a string, or as a Buffer if it is not UTF-8.
    */
   readonly children: <Result = unknown>() => Promise<Array<ChildStatus<Result, unknown>>>
 }

@@ -29,7 +29,7 @@ export interface Signal {
 }
 
 /** The values of a message's other headers. The numbers are -1 if no header gives them. */
-export interface Timing {
+export interface ScheduleHeaders {
   readonly dueMs: number
   /** The delay that `dueMs` was computed from, unless the message names a moment. */
   readonly delayMs: number
@@ -75,14 +75,14 @@ export class Conditions {
   }
 
   /** Whether the message waits in a row, instead of being visible at once. */
-  isPending ({ dueMs }: Timing): boolean {
+  isPending ({ dueMs }: ScheduleHeaders): boolean {
     return dueMs !== none || this.#holdMs !== none
   }
 
   /** Checks that all headers of the message fit together. */
-  check (timing: Timing, hasValue: boolean, delayMsMax: number): AppendProblem {
-    const { dueMs, delayMs, idempotencyKey } = timing
-    if (!this.isPending(timing)) {
+  check (headers: ScheduleHeaders, hasValue: boolean, delayMsMax: number): AppendProblem {
+    const { dueMs, delayMs, idempotencyKey } = headers
+    if (!this.isPending(headers)) {
       const needsDelay = this.#replaces !== '' || this.#priority !== none || idempotencyKey !== ''
       return needsDelay ? AppendProblem.delayMissing : AppendProblem.none
     }
@@ -100,7 +100,7 @@ export class Conditions {
    * Returns the columns of a pending message.
    * @param dueAfter  returns the time at which a delay that begins now ends
    */
-  columns ({ dueMs, delayMs, idempotencyKey }: Timing, dueAfter: (delayMs: number) => number): Columns {
+  columns ({ dueMs, delayMs, idempotencyKey }: ScheduleHeaders, dueAfter: (delayMs: number) => number): Columns {
     const isHeld = this.#holdMs !== none
     const hasOptional = isHeld || this.signal !== undefined
     return {

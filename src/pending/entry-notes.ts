@@ -48,7 +48,7 @@ export class NoteWriter {
   clear (): void {
     this.#end = 0
   }
-  /** Gives back the memory of an empty writer. */
+  /** Releases the memory of an empty writer. */
   shrink (): void {
     this.#bytes = nothing
   }
@@ -65,7 +65,7 @@ export class NoteWriter {
   }
 }
 
-/** What the notes say about one entry. */
+/** The fields of an entry that its notes set. */
 export interface Noted {
   type: number
   optional: OptionalColumns | undefined

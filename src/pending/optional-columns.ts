@@ -26,7 +26,7 @@ const numberTags = {
   /** The id of the job that waits for this one. */
   parent: 14,
   onChildFailure: 15,
-  /** How a job that is done has ended. */
+  /** How a done job has ended. */
   outcome: 16,
   /** The tick of a schedule's last run. */
   lastTickMs: 20,
@@ -43,7 +43,7 @@ const textTags = {
   name: 28,
   /** A schedule's timing and policies. */
   rule: 29,
-  /** The key by which a tube shares its workers. */
+  /** The fairness key, by which a tube shares its workers. */
   key: 30,
   lastError: 31
 } as const

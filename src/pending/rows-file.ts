@@ -13,7 +13,7 @@
  *  piece: MessagePack [index after its last row, [rare, …], [index, tag, value, index, tag, value, …]?, [text, …]?]
  *  rare:  [index, idempotency key, priority, attempts, token, crashes?]
  * ```
- * The triples are optional columns. The value of a text column counts into the texts of all pieces so far.
+ * The triples are optional columns. The value of a text column is an index into the texts of all pieces so far.
  *
  * Numbers are little-endian, the processors' native order. Writing and loading both proceed in pieces, because a
  * million rows at once would block the thread for a second.

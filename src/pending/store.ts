@@ -237,7 +237,7 @@ export class PendingStore {
    * @param offset  the offset at which the message was delivered, or -1; for a job, the token that ended it
    */
   #ended (row: number, id: number, outcome: PendingStatus, offset: number): void {
-    // A signal ends without an outcome, as it is no message.
+    // A signal ends without an outcome, because it is not a message.
     const isRemembered = outcome !== PendingStatus.unknown && (row !== -1 || this.outcomes.of(id) === undefined)
     if (isRemembered) this.outcomes.add(id, outcome, offset)
     if (row === -1) return

@@ -1,5 +1,5 @@
 /** The fields and codes that the job APIs share. */
-import { schedulesLevel } from '../base/versions.ts'
+import { schedulesLevelProblem } from '../base/versions.ts'
 import { bool, byteString, int16, int32, int64, int8, string } from './schema.ts'
 
 /** The most jobs or ids in one list of a request. */
@@ -13,11 +13,8 @@ export const finishActions = ['deleted', 'ready', 'buried', 'extended'] as const
 export const tubeHolds = [undefined, 'pause', 'concurrency', 'rate', 'keyConcurrency'] as const
 
 /** Explains why a cluster at this feature level rejects a request, or returns undefined if it does not. */
-export function jobLevelProblem (featureLevel: number): string | undefined {
-  if (featureLevel >= schedulesLevel) return undefined
-  return `results, progress, keys, flows and limits of jobs need feature level ${schedulesLevel}, and the cluster is ` +
-    `at ${featureLevel}; upgrade all brokers`
-}
+export const jobLevelProblem = (featureLevel: number): string | undefined =>
+  schedulesLevelProblem('results, progress, keys, flows and limits of jobs', featureLevel)
 
 export const jobsError = {
   throttleTimeMs: int32().or(0),

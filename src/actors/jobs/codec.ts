@@ -171,7 +171,7 @@ const claimJobs: MessageCodec<ClaimJobs> = {
 
 /**
  * correlation u32 | error code i32 | jobs: id f64 | priority f64 | ttr ms f64 | attempts, crashes, keeps result i32 |
- * key | tube | body
+ * key | run key | tube | body
  */
 const jobsClaimed: MessageCodec<JobsClaimed> = {
   kind: 'jobs-claimed',

@@ -133,7 +133,7 @@ export class JobChanges {
     const { rows, flows, tubes, entries, histories } = this.#options
     const isStored = error !== undefined && this.#storesErrors
     const before = rows().optional.text(row, 'lastError')
-    // An older error must not pass for the last one.
+    // If the new error cannot be stored, the older one is cleared, or it would be reported as the last.
     const lastError = error === undefined ? before : isStored ? error : ''
     if (change.state === RowState.buried && flows().failsForGood(row)) {
       return this.#end(row, { outcome: 'failed', token, lastError }, () => committed(true))

@@ -1,4 +1,7 @@
-/** Decides which jobs of a put are new, and gives them their ids. A child needs its parent's id, which comes later. */
+/**
+ * Decides which jobs of a put are new, and gives them their ids. This precedes writing them, because a child's row
+ * names its parent, which comes later in the put.
+ */
 import type { Rows } from '../../pending/rows.ts'
 import type { NewJob } from './messages.ts'
 
@@ -20,7 +23,7 @@ export const scopedKey = (tube: string, idempotencyKey: string): string => `${tu
 
 export function numberJobs (jobs: readonly NewJob[], rows: Rows, highestJob: number): JobNumbers {
   /** By index, the id of the stored job with the same key, or the complement of an earlier job's index. */
-  let twins: Map<number, number> | undefined
+  let duplicates: Map<number, number> | undefined
   let firsts: Map<string, number> | undefined
   for (let index = 0; index < jobs.length; index++) {
     const { tube, ownId } = jobs[index]!
@@ -29,18 +32,18 @@ export function numberJobs (jobs: readonly NewJob[], rows: Rows, highestJob: num
     const key = scopedKey(tube, ownId)
     const first = firsts?.get(key)
     if (row === -1 && first === undefined) (firsts ??= new Map()).set(key, index)
-    else (twins ??= new Map()).set(index, first === undefined ? rows.id(row) : ~first)
+    else (duplicates ??= new Map()).set(index, first === undefined ? rows.id(row) : ~first)
   }
   const roots = rootsOf(jobs)
   const ids: number[] = []
   for (let index = 0, id = highestJob; index < jobs.length; index++) {
-    const twin = twins?.get(index)
-    if (twin !== undefined) ids.push(twin < 0 ? ids[~twin]! : twin)
-    else ids.push(twins?.has(roots?.[index] ?? index) === true ? 0 : ++id)
+    const duplicate = duplicates?.get(index)
+    if (duplicate !== undefined) ids.push(duplicate < 0 ? ids[~duplicate]! : duplicate)
+    else ids.push(duplicates?.has(roots?.[index] ?? index) === true ? 0 : ++id)
   }
   return {
     ids,
-    known: twins === undefined ? nothing : [...twins.keys()],
+    known: duplicates === undefined ? nothing : [...duplicates.keys()],
     keys: firsts === undefined ? nothing : [...firsts.keys()],
     roots
   }

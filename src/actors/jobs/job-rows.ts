@@ -1,4 +1,4 @@
-/** Reads what a row of `__jobs` means: whether it is a job, and what its optional columns stand for. */
+/** Interprets the rows of `__jobs`: which of them are jobs, and what their optional columns mean. */
 import { hasOptions } from '../../base/domain/job-options.ts'
 import type { OptionalColumns } from '../../pending/optional-columns.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
@@ -9,7 +9,7 @@ export const StoredOutcome = { completed: 1, failed: 2, cancelled: 3, resultDrop
 /** The values of the column `onChildFailure`, which are stored in the log. Every job of a flow has one. */
 export const StoredPolicy = { fail: 1, run: 2 } as const
 
-/** Returns the row of the job with this id, or -1. Rows that are no jobs have ids too, but clients cannot name them. */
+/** Returns the row of the job with this id, or -1. Other rows have ids too, but clients cannot name them. */
 export function findJob (rows: Rows, id: number): number {
   const row = rows.find(id)
   const state = rows.state(row)

@@ -4,7 +4,7 @@
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Offset } from '../../base/domain/ids.ts'
-import { jobBounds, isTubeName } from '../../base/domain/job-bounds.ts'
+import { isTubeName, jobBounds } from '../../base/domain/job-bounds.ts'
 import { problemOfJobs } from '../../base/domain/job-options.ts'
 import { runKey } from '../../base/timing/timing.ts'
 import type { EntryWriter } from '../../pending/entries.ts'
@@ -33,8 +33,8 @@ export class JobRuns implements Runs {
     this.access = options.access
   }
 
-  get hasRoom (): boolean {
-    return this.#options.newJobs.hasRoom
+  get hasCapacity (): boolean {
+    return this.#options.newJobs.hasCapacity
   }
 
   check ({ template }: SetSchedule): Rejection | undefined {

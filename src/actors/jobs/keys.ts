@@ -37,7 +37,7 @@ class Key implements HeapItem {
   }
 }
 
-/** The key of each row, for all tubes. The store cannot tell it, because it reports a row's end after removing it. */
+/** The key of each row, for all tubes. It is kept here because the store reports a row's end after removing it. */
 export class RowKeys {
   readonly #keys = new Numbered<Key>()
   /** The number of each row's key plus 1, or 0 for none. It is empty until a job has a key. */

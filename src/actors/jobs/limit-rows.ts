@@ -4,7 +4,7 @@
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { jobBounds } from '../../base/domain/job-bounds.ts'
-import { schedulesLevel } from '../../base/versions.ts'
+import { schedulesLevelProblem } from '../../base/versions.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Claim, Claims } from './claims.ts'
@@ -40,10 +40,8 @@ export class LimitRows {
   handle (request: SetLimits, out: Outbox): void {
     const { replica, busy, tubes, rows, entries, responses, featureLevel } = this.#options
     const { tube: name, limits } = request
-    if (featureLevel() < schedulesLevel) {
-      const text = `limits need feature level ${schedulesLevel}, and the cluster is at ${featureLevel()}`
-      return responses.reject(request, ErrorCode.UNSUPPORTED_VERSION, out, `${text}: upgrade all brokers`)
-    }
+    const levelProblem = schedulesLevelProblem('limits', featureLevel())
+    if (levelProblem !== undefined) return responses.reject(request, ErrorCode.UNSUPPORTED_VERSION, out, levelProblem)
     const problem = limitsProblem(limits)
     if (problem !== undefined) return responses.reject(request, ErrorCode.INVALID_REQUEST, out, problem)
     const waiting = this.#waiting.get(name)

@@ -19,7 +19,7 @@ export type JobOutcome = 'completed' | 'failed' | 'cancelled'
 /** What a buried child does to its parent: `fail` holds it back until the child is kicked, and `run` lets it run. */
 export type OnChildFailure = 'fail' | 'run'
 
-/** The state as clients see it that know nothing of flows. They do not see done jobs at all. */
+/** Returns the state that is shown to clients without support for flows. They do not see done jobs at all. */
 export const earlierState = (state: JobState): JobState => state === 'blocked' || state === 'failed' ? 'delayed' : state
 
 /** The longest time to run (TTR) that a job may have. The limit is the same as beanstalkd's. */
@@ -71,7 +71,7 @@ export interface PutJobs extends Request {
 export interface JobsPut extends Reply {
   readonly kind: 'jobs-put'
   readonly errorCode: number
-  /** The cause of the error, if its code does not tell. */
+  /** The cause of the error, if its code is not specific enough. */
   readonly errorMessage?: string | undefined
   /** The descendants of a root whose idempotency key already existed are not stored, and have the id 0. */
   readonly ids: readonly number[]
@@ -173,7 +173,7 @@ export interface ExtendJob extends Request, FromClient {
 export interface JobDone extends Reply {
   readonly kind: 'job-done'
   readonly errorCode: number
-  /** The cause of the error, if its code does not tell. */
+  /** The cause of the error, if its code is not specific enough. */
   readonly errorMessage?: string | undefined
   /** False if the job is gone or not in the required state, in which case nothing has changed. */
   readonly isDone: boolean
@@ -267,13 +267,13 @@ export interface SeenJob extends Omit<ClaimedJob, 'body'> {
   readonly onChildFailure?: OnChildFailure | undefined
   /** Present for a done job. */
   readonly outcome?: JobOutcome | undefined
-  /** Whether a done job's result was not stored, for lack of space. */
+  /** Whether a done job's result was not stored, for lack of space or because its worker could not send it. */
   readonly resultDropped?: boolean | undefined
   /** For a done job, this is its result. The bytes are borrowed. Empty if the body was not requested. */
   readonly body: Uint8Array
 }
 
-/** How far a job has come. Unlike a {@link SeenJob}, it needs no read from disk unless the job has a result. */
+/** A job's state, progress and result. Unlike a {@link SeenJob}, it needs a read from disk only for a result. */
 export interface JobStatus {
   readonly id: number
   /** `unknown` stands for a job that does not exist or that the caller may not read. Its tube is ''. */

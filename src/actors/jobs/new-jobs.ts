@@ -25,6 +25,7 @@ export const atOnce = 0
 const entryBytes = 64
 const nothing: readonly never[] = []
 const noBody = new Uint8Array(0)
+/** Stands for a schedule's job in the check of the limits, which reads only whether it has an idempotency key. */
 const anyRun: NewJob = { tube: '', priority: 0, delayMs: 0, ttrMs: 0, ownId: 'any', body: noBody }
 
 type Setting = Pick<Columns, 'state' | 'due' | 'optional'>
@@ -64,7 +65,7 @@ export class NewJobs {
   #count = 0
   /** An upper bound on the number of tubes that the new jobs create which the store has not applied yet. */
   #tubes = 0
-  /** Likewise for the keys by which tubes share their workers. */
+  /** The same upper bound for fairness keys. */
   #keys = 0
   /** The size of all puts that are not committed, including those that wait for another one. */
   #bytes = 0
@@ -155,8 +156,8 @@ export class NewJobs {
     return ownId !== '' && this.#options.rows().jobs!.findByKey(tube, ownId) !== -1
   }
 
-  /** Whether the limits allow one more job with an idempotency key, in a tube and with a key that exist. */
-  get hasRoom (): boolean {
+  /** Whether the limits allow one more job with an idempotency key, if it adds no tube and no fairness key. */
+  get hasCapacity (): boolean {
     return this.#limitError([anyRun], 0) === ErrorCode.NONE
   }
 

@@ -1,5 +1,5 @@
 /**
- * Keeps what the leader derives from rows in step with the store. Each row that is added, changed or removed passes
+ * Keeps the leader's derived state consistent with the store. Each row that is added, changed or removed passes
  * through here, and so does each row that a new leader finds.
  */
 import { RowState } from '../../pending/rows.ts'

@@ -17,7 +17,7 @@ import type { FinishJob, JobOutcome } from './messages.ts'
 import { NewestBodies } from './newest-bodies.ts'
 
 const removalsPerTurn = 8192
-/** Expired jobs are removed together at multiples of this time, to save commits. Clients no longer see them before. */
+/** Expired jobs are removed together at multiples of this time, to save commits. Until then they are hidden. */
 const sweepMs = 250
 const newestBytesMax = 8 << 20
 const pieceBytes = 256 * 1024
@@ -32,11 +32,11 @@ export interface Ending extends Pick<FinishJob, 'token' | 'result' | 'resultDrop
   readonly lastError?: string | undefined
 }
 
-/** What results need to know about the partition's disk and clock. */
+/** The state of the partition's disk and clock, on which keeping results depends. */
 export interface ResultsHost {
   /** Whether the disk has space only for ending reservations. */
   readonly isDiskFull: () => boolean
-  /** Returns the date without a jump ahead that has not lasted yet, because an expired result cannot be restored. */
+  /** Returns the date, ignoring an unconfirmed forward jump, because an expired result cannot be restored. */
   readonly guardedDateMs: (now: number) => number
 }
 
@@ -98,7 +98,7 @@ export class Results {
     const { length } = result
     const keepMs = rows.optional.number(row, 'keepMs')
     const { idempotencyKey, priority, attempts, crashes, ttrMs, tube } = rows.jobs!.get(row)
-    // The key is left out: the number of keys is limited, and a result may be kept for days.
+    // The fairness key is left out: the number of keys is limited, and a result may be kept for days.
     const optional = {
       keepMs,
       parent: rows.optional.number(row, 'parent'),

@@ -1,4 +1,4 @@
-/** Tells clients what has become of jobs and of their children. Only results that are not cached are read from disk. */
+/** Serves the statuses of jobs and of their children. Only results that are not cached are read from disk. */
 import { Operation } from '../../base/domain/acl.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Offset } from '../../base/domain/ids.ts'

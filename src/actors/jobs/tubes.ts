@@ -29,7 +29,7 @@ const duePerTurn = 8192
 const sizeMin = 64
 
 /** The status of a job in its tube. 0 means that the job is not in a tube yet. */
-const JobStatus = {
+const StatusInTube = {
   pause: 1,
   ready: 2,
   urgent: 3,
@@ -46,12 +46,13 @@ const picked = 16
 const taken = 32
 
 /** Whether a status is `ready` or `urgent`, with or without flags. */
-const isReady = (status: number): boolean => status % picked === JobStatus.ready || status % picked === JobStatus.urgent
+const isReady = (status: number): boolean =>
+  status % picked === StatusInTube.ready || status % picked === StatusInTube.urgent
 
 /** `ready` includes the `urgent` jobs. */
 export type JobCounts = Readonly<Record<JobState | 'urgent', number>>
 
-/** A count for each {@link JobStatus}. A plain array, as a typed one costs three times the memory. */
+/** A count for each {@link StatusInTube}. A plain array, as a typed one costs three times the memory. */
 const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0]
 
 function countsOf (byStatus: readonly number[]): JobCounts {
@@ -72,7 +73,7 @@ export class Tube<Waiter> implements HeapItem {
   readonly blocked: IndexHeap
   readonly failed: IndexHeap
   readonly done: IndexHeap
-  /** The tube's job counts by {@link JobStatus}, including picked jobs. */
+  /** The tube's job counts by {@link StatusInTube}, including picked jobs. */
   readonly #counts = noCounts()
   /** Set from the tube's first job with a key on, and then the same as {@link ready}. */
   keys: Keys | undefined = undefined
@@ -176,7 +177,7 @@ export class Tubes<Waiter> {
   readonly #rows: Rows
   readonly #jobs: JobTable
   readonly #places = new Places()
-  /** The {@link JobStatus} of each row, and the number of its tube. */
+  /** The {@link StatusInTube} of each row, and the number of its tube. */
   #statuses = new Uint8Array(0)
   #tubeOf = new Uint32Array(0)
   /** When each row became ready, in seconds since 1970. */
@@ -296,10 +297,10 @@ export class Tubes<Waiter> {
     if (isReady(status) && !wasReady) this.#readySince[row] = dateMs / 1000
     this.#count(tube, status, 1)
     this.#heapOf(tube, status)?.add(row)
-    if (status === JobStatus.reserved) tube.countRunning(row, 1)
-    if (status === JobStatus.done) tube.keys?.leave(row)
-    if (status === JobStatus.pause) tube.pause = row
-    if (status === JobStatus.pause || status === JobStatus.delayed) this.time(tube)
+    if (status === StatusInTube.reserved) tube.countRunning(row, 1)
+    if (status === StatusInTube.done) tube.keys?.leave(row)
+    if (status === StatusInTube.pause) tube.pause = row
+    if (status === StatusInTube.pause || status === StatusInTube.delayed) this.time(tube)
     return tube
   }
 
@@ -309,8 +310,8 @@ export class Tubes<Waiter> {
     if (tube === undefined) return undefined
     const status = this.#statuses[row]! % picked
     if (isReady(status)) tube.picks.ready = row
-    else if (status === JobStatus.delayed) tube.picks.delayed = row
-    else if (status === JobStatus.buried) tube.picks.buried = row
+    else if (status === StatusInTube.delayed) tube.picks.delayed = row
+    else if (status === StatusInTube.buried) tube.picks.buried = row
     return tube
   }
 
@@ -321,7 +322,7 @@ export class Tubes<Waiter> {
     if (status >= picked) return tube
     this.#statuses[row] = status + picked
     this.#heapOf(tube, status)?.remove(row)
-    if (status === JobStatus.delayed) this.time(tube)
+    if (status === StatusInTube.delayed) this.time(tube)
     return tube
   }
 
@@ -337,7 +338,7 @@ export class Tubes<Waiter> {
     if (tube === undefined) return undefined
     const status = this.#statuses[row]!
     this.#count(tube, status % picked, -1)
-    if (status >= taken || status % picked === JobStatus.reserved) tube.countRunning(row, -1)
+    if (status >= taken || status % picked === StatusInTube.reserved) tube.countRunning(row, -1)
     this.#statuses[row] = 0
     return tube
   }
@@ -345,7 +346,7 @@ export class Tubes<Waiter> {
   /** Whether the job is in a heap: it is neither reserved nor picked. */
   isInOrder (row: number): boolean {
     const status = this.#statuses[row] ?? 0
-    return status >= JobStatus.ready && status <= JobStatus.done
+    return status >= StatusInTube.ready && status <= StatusInTube.done
   }
 
   /** Updates the row number of a job for which {@link isInOrder} is true, or of a row that is in no tube. */
@@ -367,7 +368,7 @@ export class Tubes<Waiter> {
   /** Whether the job is delayed or buried. */
   isKickable (row: number): boolean {
     const status = this.#statuses[row]! % picked
-    return status === JobStatus.delayed || status === JobStatus.buried
+    return status === StatusInTube.delayed || status === StatusInTube.buried
   }
 
   /** Recomputes the tube's next due time. */
@@ -413,30 +414,30 @@ export class Tubes<Waiter> {
 
   #statusOf (row: number, dateMs: number): number {
     const state = this.#rows.state(row)
-    if (state === RowState.pause) return JobStatus.pause
-    if (state === RowState.reserved) return JobStatus.reserved
-    if (state === RowState.buried) return JobStatus.buried
-    if (state === RowState.done) return JobStatus.done
+    if (state === RowState.pause) return StatusInTube.pause
+    if (state === RowState.reserved) return StatusInTube.reserved
+    if (state === RowState.buried) return StatusInTube.buried
+    if (state === RowState.done) return StatusInTube.done
     const held = this.#heldAs?.(row)
-    if (held !== undefined) return JobStatus[held]
-    if (this.#rows.due(row) > dateMs) return JobStatus.delayed
-    return this.#jobs.priority(row) < urgentBelow ? JobStatus.urgent : JobStatus.ready
+    if (held !== undefined) return StatusInTube[held]
+    if (this.#rows.due(row) > dateMs) return StatusInTube.delayed
+    return this.#jobs.priority(row) < urgentBelow ? StatusInTube.urgent : StatusInTube.ready
   }
 
   #heapOf (tube: Tube<Waiter>, status: number): IndexHeap | Keys | undefined {
     switch (status) {
-      case JobStatus.ready:
-      case JobStatus.urgent:
+      case StatusInTube.ready:
+      case StatusInTube.urgent:
         return tube.ready
-      case JobStatus.delayed:
+      case StatusInTube.delayed:
         return tube.delayed
-      case JobStatus.buried:
+      case StatusInTube.buried:
         return tube.buried
-      case JobStatus.blocked:
+      case StatusInTube.blocked:
         return tube.blocked
-      case JobStatus.failed:
+      case StatusInTube.failed:
         return tube.failed
-      case JobStatus.done:
+      case StatusInTube.done:
         return tube.done
       default:
         return undefined

@@ -156,7 +156,7 @@ export class Waiters {
 
   #join (wait: Wait, request: WaitJobs, out: Outbox): void {
     const { statuses, confirm } = this.#options
-    const doubtful: number[] = []
+    const unconfirmed: number[] = []
     for (const id of request.add) {
       if (wait.ids.has(id)) continue
       wait.ids.add(id)
@@ -166,12 +166,12 @@ export class Waiters {
       else waits.push(wait)
       const row = statuses.find(request, id)
       if (row !== -1 && statuses.stateOf(row) === 'done') this.#settle(wait, id, undefined)
-      else if (row === -1 || this.#isSettled(row)) doubtful.push(id)
+      else if (row === -1 || this.#isSettled(row)) unconfirmed.push(id)
     }
-    if (doubtful.length === 0) return
+    if (unconfirmed.length === 0) return
     // A done job stays done. An unknown or buried one may have been put or kicked under a newer leader.
     confirm(out, () => {
-      for (const id of doubtful) {
+      for (const id of unconfirmed) {
         if (!wait.ids.has(id) || wait.settled.has(id)) continue
         const row = statuses.find(request, id)
         if (row === -1) this.#settle(wait, id, unknownJob(id))

@@ -19,7 +19,7 @@ export interface FencingParts {
   readonly pending: Pending
 }
 
-/** @param writeProblem  the error code that explains why this replica cannot write, or 0 */
+/** @param writeProblem  the error code that explains why this replica cannot write, or NONE */
 export function fenceSlots (request: FenceSlots, writeProblem: number, parts: FencingParts, out: Outbox): void {
   const { replica, state, reads, pending: { store } } = parts
   const { generation, replyTo, correlation } = request

@@ -8,7 +8,7 @@ import { type Rows, RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { PendingMessage } from '../partition/messages.ts'
 
-/** Returns the state that clients see, or undefined for a row that is no message to them. */
+/** Returns the state that clients see, or undefined for a row that they do not see as a message. */
 export function statusOf (rows: Rows, row: number, state = rows.state(row)): PendingStatus | undefined {
   switch (state) {
     case RowState.waiting:

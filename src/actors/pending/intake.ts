@@ -42,7 +42,7 @@ export const unpackedBytesMax = 32 * 1024 * 1024
  */
 const writtenBytesMax = 24 * 1024 * 1024
 
-/** Cancels and releases may exceed the limit of pending messages by this many rows, as they make room. */
+/** Cancels and releases may exceed the limit of pending messages by this many rows, because they free rows. */
 const extraSignalsMax = 65_536
 
 export interface IntakeLimits {

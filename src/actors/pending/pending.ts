@@ -76,7 +76,8 @@ export abstract class Pending implements RowsWatcher {
   #isCompacting = false
   /** Undefined unless this replica leads, and has schedules or requests for them. */
   #schedules: Schedules | undefined
-  #hasLoadedSchedules = false
+  /** Whether this replica has asked the thread to load the code of schedules. It asks only once. */
+  #hasRequestedCode = false
   /** The outbox that the store's callbacks use. */
   protected out!: Outbox
 
@@ -104,7 +105,7 @@ export abstract class Pending implements RowsWatcher {
   protected abstract progress (out: Outbox, now: number): void
   /** Calls {@link moveRows}, and updates whatever refers to rows by their numbers. */
   protected abstract compact (out: Outbox): void
-  /** Returns what the ticks of schedules store. */
+  /** Returns the component that stores the runs of schedules, or the options to create it. */
   protected abstract scheduleRuns (): SchedulesOptions['runs']
 
   // ---- what they share
@@ -291,7 +292,7 @@ export abstract class Pending implements RowsWatcher {
     return Math.floor(this.#options.wallMs(now))
   }
 
-  /** Returns the date for what cannot be undone, such as a tick. A jump ahead counts only once it has lasted. */
+  /** Returns the date for irreversible actions, such as a tick. A forward jump counts only once it is confirmed. */
   protected guardedDateMs (now: number): number {
     return this.#options.clockJump?.(now)?.dateMs ?? this.dateMs(now)
   }
@@ -323,8 +324,8 @@ export abstract class Pending implements RowsWatcher {
     const { schedules: support, reads, share } = this.#options
     if (support === undefined) return undefined
     const Loaded = support.loaded()
-    if (Loaded === undefined && !this.#hasLoadedSchedules) {
-      this.#hasLoadedSchedules = true
+    if (Loaded === undefined && !this.#hasRequestedCode) {
+      this.#hasRequestedCode = true
       out.effect({
         run: post => {
           const done = (): void => post<SchedulesLoaded>({ kind: 'schedules-loaded' })

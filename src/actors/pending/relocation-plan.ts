@@ -44,7 +44,7 @@ export function planRelocation (
   const liveWeight = space.isShort ? 1 + 1 / livePerDeadMax : 2
   const { segments, logStartOffset } = log
   const { oldestSegment } = rows
-  // A schedule never ends, so it would hold back the compaction of a topic whose policy has changed for ever.
+  // A schedule never ends, so it would hold back compaction for ever once its topic's policy has changed.
   const movableEnd = isCompacted && rows.countIn(RowState.schedule) > 0 ? segments.at(-1)!.base : logStartOffset
   // The files that are about to be deleted may free enough space.
   if (space.isShort && oldestSegment !== segments[0]!.base) return []

@@ -95,7 +95,10 @@ export class Signals {
     return true
   }
 
-  /** As {@link blocks}, for a picked row: a signal may have been appended while its body was read. */
+  /**
+   * Repeats {@link blocks} for a picked row, because a signal may have been appended while its body was read. It is a
+   * method of its own so that the simulator can disable this second check.
+   */
   blocksAppend (row: number): boolean {
     return this.blocks(row)
   }
@@ -105,7 +108,7 @@ export class Signals {
     const queue = this.#queues?.of(key)
     if (queue === undefined || queue.actions.size === 0) return false
     const { rows } = this.#options.store()
-    return this.isOpen(rows.findByKey(key)) || this.isOpen(rows.find(queue.firstId))
+    return this.#isOpen(rows.findByKey(key)) || this.#isOpen(rows.find(queue.firstId))
   }
 
   /** Whether the key's owner or one of its signals is in this producer's open transaction. */
@@ -114,11 +117,6 @@ export class Signals {
     const { rows } = store
     const [queue, owner] = [this.#queues?.of(key), rows.findByKey(key)]
     return store.openRowsOf(producerId).some(row => row === owner || queue?.actions.has(rows.id(row)) === true)
-  }
-
-  /** Whether a row belongs to an open transaction. @param row  may be -1 */
-  isOpen (row: number): boolean {
-    return this.#options.store().rows.state(row) === RowState.open
   }
 
   /** Calls `retry` when the signals that name this key have been examined again. There must be some. */
@@ -168,6 +166,7 @@ export class Signals {
     if (queues.isEmpty) this.#queues = undefined
   }
 
+  /** It is public only so that the simulator can split the step, which its invariants must notice. */
   appendStep (entries: EntryWriter, timestampMs: number, out: Outbox): void {
     this.#options.replica.append(entries.frame(0, { type: entries.type, offsets: 1, timestampMs }), out)
   }
@@ -205,10 +204,15 @@ export class Signals {
     return count
   }
 
+  /** Whether a row belongs to an open transaction. @param row  may be -1 */
+  #isOpen (row: number): boolean {
+    return this.#options.store().rows.state(row) === RowState.open
+  }
+
   /** Whether a step may change this row now. If not, the queue is examined again when that has changed. */
   #isFree (row: number, queue: SignalQueue): boolean {
     const { busy } = this.#options
-    if (row === -1 || !busy.has(row)) return !this.isOpen(row)
+    if (row === -1 || !busy.has(row)) return !this.#isOpen(row)
     if (queue.isWaiting) return false
     queue.isWaiting = true
     busy.wait(row, () => {

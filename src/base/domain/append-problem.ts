@@ -95,8 +95,7 @@ const problems: ReadonlyArray<readonly [errorCode: ErrorCode, text: string]> = [
   ],
   [
     ErrorCode.UNSUPPORTED_VERSION,
-    `conditions and priorities of delayed messages need feature level ${schedulesLevel}; ` +
-    'upgrade all brokers, then run: ringmq cluster upgrade'
+    `conditions and priorities of delayed messages need feature level ${schedulesLevel}: upgrade all brokers`
   ],
   [
     ErrorCode.INVALID_RECORD,

@@ -31,7 +31,7 @@ export interface SlotRelease {
   readonly generation: number
   /** The last generation whose release has finished. */
   readonly finished: number
-  /** Whether a client that names no generation has been told slots, which it may use for ever. */
+  /** Whether a client that names no generation has received slots, which it may use for ever. */
   readonly isPinned: boolean
   /** While a release is unfinished, the slots that producers have asked for in its generation. */
   readonly kept?: SlotTable | undefined

@@ -13,7 +13,7 @@ import { isHourly, nextCronTick } from './cron.ts'
 import { hasSameTicks, type Timing } from './timing.ts'
 import { systemZones, utc, type Zone, type ZoneTable } from './zones.ts'
 
-/** How far a schedule has come. Times are in milliseconds since 1970. */
+/** A schedule's next tick, and how it was computed. Times are in milliseconds since 1970. */
 export interface Position {
   /** The next tick. */
   readonly dueMs: number
@@ -89,6 +89,7 @@ export class Timetable {
   /**
    * Returns how much later this process would have placed the stored tick. If another zone table has stored 09:00 as
    * 16:00Z and this one has it at 17:00Z, the search must start after 17:00Z, or the tick would run twice.
+   * The method is public only so that the simulator can disable it.
    */
   zoneLagMs ({ dueMs, utcOffsetMs }: Position): number {
     const { cron } = this.timing

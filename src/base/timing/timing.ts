@@ -22,7 +22,7 @@ export interface Timing {
 }
 
 export const defaultWindowMs = 60_000
-export const scheduleNameBytesMax = 200
+const scheduleNameBytesMax = 200
 /** The limit for a partition, and for a queue of jobs. */
 export const schedulesMax = 10_000
 const intervalMsMin = 1000

@@ -59,7 +59,7 @@ async function settle (
   ids: readonly number[],
   waitMs: number
 ): Promise<Array<JobStatus | undefined>> {
-  // A wrong address must fail, whereas a later outage is waited out.
+  // A wrong address must fail, whereas the wait continues through a later outage.
   await client.reach()
   let isNoted = false
   const canRetry = (error: unknown): boolean => {

@@ -62,7 +62,7 @@ const queriedMax = 5000
 /** The pause after a request that has left no work behind, and the time that a message waits for others to join it. */
 const pauseMs = 100
 const failurePauseMs = 1000
-/** The pause after an error that only an operator can mend, such as a revoked right. */
+/** The pause after an error that only an operator can fix, such as a revoked right. */
 const refusalPauseMs = 10_000
 /** A broker that has just started may not know a topic yet, so one response does not prove that it was deleted. */
 const goneMsMin = 3000
@@ -83,7 +83,10 @@ export class OutcomeWatch {
   /** The wall time minus the monotonic time. It follows only large steps, so that equal due times get equal ranks. */
   #wallOffsetMs = 0
 
-  /** @param closing  ends the watch; the outcomes that are still unknown are not reported */
+  /**
+   * @param closing  ends the watch; the outcomes that are still unknown are not reported
+   * @param bytesMax  the memory limit, which tests lower
+   */
   constructor (router: TopicRouter, closing: AbortSignal, bytesMax = watchedBytesMax) {
     this.#router = router
     this.#closing = closing

@@ -1,4 +1,4 @@
-/** How far a job has come, and its result. */
+/** A job's state, progress and result, as the client reports them. */
 import { jobOutcomes, jobStates, type jobStatus } from '../../protocol/jobs.ts'
 import type { ReadOf } from '../../protocol/schema.ts'
 

@@ -38,7 +38,7 @@ interface Watch {
 export class JobWatcher {
   readonly #cluster: Cluster
   readonly #requests: JobRequests
-  /** A pool apart from that of reserves, because the connection may go back with a request in flight. */
+  /** Reserves have a separate pool, because this connection may be returned with a request in flight. */
   readonly #connections: JobWaits
   readonly #waiters = new Map<number, Set<Waiter>>()
   #watch: Watch | undefined
@@ -89,7 +89,7 @@ export class JobWatcher {
     })
   }
 
-  /** The leader learns of it with the next request, which is not sent for this alone. */
+  /** The removal goes to the leader with the next request, and does not cause one. */
   #leave (id: number, waiter: Waiter): void {
     const waiters = this.#waiters.get(id)!
     waiters.delete(waiter)

@@ -36,7 +36,7 @@ export class JobSchedules {
   readonly #requests: JobRequests
   readonly #user: string | undefined
 
-  /** @param user  the name that a denial gives */
+  /** @param user  the user's name, for the message of a denial */
   constructor (requests: JobRequests, user: string | undefined) {
     this.#requests = requests
     this.#user = user

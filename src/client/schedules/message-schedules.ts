@@ -25,7 +25,7 @@ import type { Schedule, ScheduleName } from './schedule.ts'
 
 type Right = 'Read' | 'Write'
 
-/** The partitions that one call asks at the same time. */
+/** The number of partitions to which one call has requests in flight. */
 const partitionsAtOnce = 64
 
 export class MessageSchedules {

@@ -76,7 +76,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     this.#bytes += bytes
   }
 
-  hasRoom (bytes: number): boolean {
+  hasCapacity (bytes: number): boolean {
     if (this.#bytes + bytes > this.bytesMax) this.removeExpired()
     return this.#bytes + bytes <= this.bytesMax
   }

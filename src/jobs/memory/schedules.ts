@@ -6,7 +6,7 @@ import { bytesOf, type MemoryJobs } from './jobs.ts'
 import type { NewSchedule, SeenSchedule } from '../storage-features.ts'
 import { clockCheckMs, fullRetryMs, type Progression, step, sweepStepsMax, tooManySchedules } from '../ticking.ts'
 
-/** Its rank is its next tick. */
+/** A schedule in the heap, with its next tick as the rank. */
 interface Schedule extends NewSchedule, HeapItem {
   progression: Progression
 }
@@ -62,7 +62,7 @@ export class MemorySchedules {
       const schedule = this.#firstAhead(nowMs) ?? this.#order.first
       if (schedule === undefined) return Infinity
       if (!isDue(schedule.progression.position, nowMs)) return Math.min(clockCheckMs, schedule.rank - nowMs)
-      if (!this.#jobs.hasRoom(bytesOf(schedule.job))) return fullRetryMs
+      if (!this.#jobs.hasCapacity(bytesOf(schedule.job))) return fullRetryMs
       this.#step(schedule, nowMs)
     }
     return 0

@@ -79,7 +79,7 @@ export class MemoryStorage implements JobStorage {
   async close (): Promise<void> {}
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
-    this.#checkRoom(jobs.reduce((sum, job) => sum + bytesOf(job), 0))
+    this.#checkCapacity(jobs.reduce((sum, job) => sum + bytesOf(job), 0))
     return jobs.map(job => this.#jobs.holderOf(job) ?? this.#jobs.insert(job).id)
   }
 
@@ -156,7 +156,7 @@ export class MemoryStorage implements JobStorage {
   }
 
   async putFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): Promise<number> {
-    this.#checkRoom(jobs.reduce((sum, job) => sum + bytesOf(job, true), 0))
+    this.#checkCapacity(jobs.reduce((sum, job) => sum + bytesOf(job, true), 0))
     const known = this.#jobs.holderOf(jobs.at(-1)!)
     if (known !== undefined) return known
     const firstId = this.#jobs.nextId
@@ -191,7 +191,7 @@ export class MemoryStorage implements JobStorage {
   async setSchedule (schedule: NewSchedule): Promise<void> {
     this.#schedules ??= new MemorySchedules(this.#jobs)
     const bytes = this.#schedules.growth(schedule)
-    if (bytes > 0) this.#checkRoom(bytes)
+    if (bytes > 0) this.#checkCapacity(bytes)
     this.#schedules.set(schedule, this.#clock.wallMs())
   }
 
@@ -203,8 +203,8 @@ export class MemoryStorage implements JobStorage {
     return this.#schedules?.list() ?? []
   }
 
-  #checkRoom (bytes: number): void {
-    if (this.#jobs.hasRoom(bytes)) return
+  #checkCapacity (bytes: number): void {
+    if (this.#jobs.hasCapacity(bytes)) return
     const message = `the jobs in memory have reached their limit of ${this.#jobs.bytesMax} bytes`
     throw new RingMQError('QUEUE_FULL', message, { canRetry: true })
   }

@@ -48,7 +48,7 @@ interface KeyLane extends HeapItem {
   readonly jobs: Heap<Row>
 }
 
-/** It exists from the topic's first job with a key. */
+/** The state of a topic's keys, which is created with its first job that has one. */
 interface Keys {
   readonly lanes: Map<string, KeyLane>
   readonly order: Heap<KeyLane>
@@ -68,7 +68,7 @@ export class MemoryTopic {
     buried: new Heap()
   }
   readonly byUniqueId = new Map<string, Row>()
-  /** It includes finished jobs. */
+  /** The number of jobs, including finished ones. */
   rowCount = 0
   #blocked = 0
   #failed = 0

@@ -1,4 +1,4 @@
-/** Reads what has become of jobs in MySQL. That a blocked job has failed is derived from the buried jobs below it. */
+/** Reads the statuses of jobs in MySQL. A blocked job counts as failed while a job below it is buried. */
 import type { Row } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import { type MySQLTables, now } from './tables.ts'

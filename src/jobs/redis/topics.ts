@@ -56,7 +56,7 @@ export class RedisTopics {
     return await this.request(async client => await client.smembers(`${this.prefix}:topics`))
   }
 
-  /** Lists topics. Send it just after the script that gives them jobs, or another client could forget them again. */
+  /** Adds topics to the list. Send it just after the script that gives them jobs, or a client could remove them. */
   remember (topics: readonly string[]): Promise<unknown> {
     return this.request(client => client.sadd(`${this.prefix}:topics`, ...topics))
   }

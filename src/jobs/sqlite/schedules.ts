@@ -43,10 +43,10 @@ export class SQLiteSchedules {
   }
 
   /** A full file still lets a schedule be replaced, so that a program can start and work off the backlog. */
-  set ({ name, job, timing }: NewSchedule, checkRoom: () => void): void {
+  set ({ name, job, timing }: NewSchedule, checkCapacity: () => void): void {
     const before = this.#file.hasFeatures ? this.#file.get<Row>(`${selection} WHERE name = ?`, name) : undefined
     if (before === undefined) {
-      checkRoom()
+      checkCapacity()
       this.#file.requireFeatures()
       const { count } = this.#file.get<{ count: number }>('SELECT count(*) AS count FROM ringmq_schedules')!
       if (count >= schedulesMax) throw tooManySchedules()
@@ -70,7 +70,7 @@ export class SQLiteSchedules {
   }
 
   /** @returns the milliseconds until the next call is needed */
-  tick (hasRoom: () => boolean): number {
+  tick (hasCapacity: () => boolean): number {
     const { nowMs } = this.#jobs
     for (let left = sweepStepsMax; left > 0; left--) {
       const first = this.#file.get<Row>(`${selection} ORDER BY due_ms LIMIT 1`)
@@ -79,7 +79,7 @@ export class SQLiteSchedules {
         ? first
         : this.#file.get<Row>(`${selection} WHERE since_ms > ? LIMIT 1`, nowMs + aheadMsMax)
       if (due === undefined) return Math.min(clockCheckMs, first.dueMs - nowMs)
-      if (!hasRoom()) return fullRetryMs
+      if (!hasCapacity()) return fullRetryMs
       this.#step(due)
     }
     return 0

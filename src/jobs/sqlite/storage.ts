@@ -96,7 +96,7 @@ export class SQLiteStorage implements JobStorage {
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
     return await this.#transact(() => {
-      this.#checkRoom()
+      this.#checkCapacity()
       return jobs.map(job => this.#nodes.holderOf(job) ?? this.#nodes.insert(job))
     })
   }
@@ -127,7 +127,7 @@ export class SQLiteStorage implements JobStorage {
     return await this.#transact(() => this.#jobs.extend(id, token, progress))
   }
 
-  /** It sweeps all topics, because one statement does that. */
+  /** Sweeps all topics, because one statement does that. */
   async sweep (topics: readonly string[] = []): Promise<number> {
     return await this.#transact(() => {
       const count = this.#jobs.sweep()
@@ -135,7 +135,7 @@ export class SQLiteStorage implements JobStorage {
       for (const id of this.#jobs.overdue(sweepJobsMax - count)) this.#passDeadline(id)
       return Math.min(
         this.#nodes.removeExpired() ? 0 : Infinity,
-        this.#schedules.tick(() => this.#hasRoom()),
+        this.#schedules.tick(() => this.#hasCapacity()),
         this.#limits.nextTokenMs(topics),
         this.#jobs.nextDeadlineMs()
       )
@@ -160,7 +160,7 @@ export class SQLiteStorage implements JobStorage {
 
   async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
     return await this.#transact(() => {
-      this.#checkRoom()
+      this.#checkCapacity()
       return this.#nodes.holderOf(jobs.at(-1)!) ?? this.#nodes.insertFlow(jobs, onChildFailure)
     })
   }
@@ -178,7 +178,7 @@ export class SQLiteStorage implements JobStorage {
   }
 
   async setSchedule (schedule: NewSchedule): Promise<void> {
-    await this.#transact(() => this.#schedules.set(schedule, () => this.#checkRoom()))
+    await this.#transact(() => this.#schedules.set(schedule, () => this.#checkCapacity()))
   }
 
   async deleteSchedule (name: string): Promise<boolean> {
@@ -205,14 +205,14 @@ export class SQLiteStorage implements JobStorage {
     settle(this.#nodes, job, expiredOutcome(job.attempts, this.#limits.of(job.topic).limits))
   }
 
-  #hasRoom (): boolean {
+  #hasCapacity (): boolean {
     if (this.#file.usedBytes <= this.#bytesMax) return true
     if (this.#file.hasFeatures) this.#nodes.removeExpired()
     return this.#file.usedBytes <= this.#bytesMax
   }
 
-  #checkRoom (): void {
-    if (this.#hasRoom()) return
+  #checkCapacity (): void {
+    if (this.#hasCapacity()) return
     const message = `the jobs in ${this.#file.path} have reached their limit of ${this.#bytesMax} bytes`
     throw new RingMQError('QUEUE_FULL', message, { canRetry: true })
   }

@@ -14,7 +14,7 @@ import {
   slotPartitionsMax,
   slotsLevel
 } from '../../../base/domain/message-slots.ts'
-import { schedulesLevel } from '../../../base/versions.ts'
+import { schedulesLevel, schedulesLevelProblem } from '../../../base/versions.ts'
 import type { AssignSlots, ReleaseSlots, SlotsAssigned, SlotsReleased } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { MetadataState } from '../metadata/state.ts'
@@ -83,10 +83,8 @@ export function decideSlotRelease (
   const refusal = (errorCode: number, errorMessage: string): ReleaseDecided => (
     { records: [], errorCode, errorMessage, generation: 0, partitions: 0, slots: 0 }
   )
-  if (featureLevel < schedulesLevel) {
-    const text = `releasing slots needs feature level ${schedulesLevel}, and the cluster is at ${featureLevel}`
-    return refusal(ErrorCode.UNSUPPORTED_VERSION, `${text}: upgrade all brokers`)
-  }
+  const levelProblem = schedulesLevelProblem('releases of slots', featureLevel)
+  if (levelProblem !== undefined) return refusal(ErrorCode.UNSUPPORTED_VERSION, levelProblem)
   const topic = topics.get(id)
   if (topic === undefined) return refusal(ErrorCode.UNKNOWN_TOPIC_ID, 'there is no such topic')
   if (topic.slots === undefined) return refusal(ErrorCode.POLICY_VIOLATION, `${topic.name} has no ordered messages`)

@@ -29,7 +29,7 @@ export interface MessageRunsOptions {
 }
 
 export class MessageRuns implements Runs {
-  readonly hasRoom = true
+  readonly hasCapacity = true
   readonly #options: MessageRunsOptions
   #records: RecordInput[] = []
 

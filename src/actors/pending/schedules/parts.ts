@@ -28,7 +28,7 @@ export interface ScheduleParts {
   readonly events: ScheduleEvents
   readonly runs: Runs
   readonly store: () => PendingStore
-  /** Is empty between two calls, as each component appends what it has written. */
+  /** The shared writer. Each component appends its entries before it returns, so the next one finds it empty. */
   readonly entries: EntryWriter
   /** Calls `applied` once the store has reached `end`, and never while it is applying a batch. */
   readonly whenApplied: (end: Offset, applied: (out: Outbox) => void) => void

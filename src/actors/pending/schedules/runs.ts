@@ -36,7 +36,7 @@ export interface ScheduleAccess {
 export interface Runs {
   readonly access?: ScheduleAccess
   /** Whether the limits allow one more run. */
-  readonly hasRoom: boolean
+  readonly hasCapacity: boolean
   /** Why ticks must wait until an operator has changed a setting. */
   readonly pauseReason?: string | undefined
   /** Returns why this kind of schedule cannot have the request's template or policies, or undefined if it can. */

@@ -145,7 +145,7 @@ export class ScheduleRequests {
 
   #setProblem (request: SetSchedule, existing: Schedule | undefined): Rejection | undefined {
     const { space } = this.#parts
-    // Programs set their schedules when they start, and must be able to start in order to work off a backlog.
+    // Programs set their schedules when they start, and must be able to start in order to process a backlog.
     const isShort = existing === undefined ? space.isShort : space.isShortForClaims
     if (isShort) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is too full to store a schedule']
     if (existing !== undefined) {

@@ -63,7 +63,7 @@ export class Ticks {
     while (this.#reading === undefined) {
       const waitMs = (this.#table.first?.rank ?? Infinity) - dateMs
       if (waitMs > 0) return waitMs
-      if (!replica.canAppend || space.isShort || !runs.hasRoom || this.#checkPaused()) return retryMs
+      if (!replica.canAppend || space.isShort || !runs.hasCapacity || this.#checkPaused()) return retryMs
       this.isBehind = share.isSpent || !this.#window.isOpen
       if (this.isBehind) return share.isSpent ? 0 : windowMs
       this.#read(this.#pick(dateMs), out)
@@ -80,7 +80,7 @@ export class Ticks {
     for (const [index, picked] of round.picked.entries()) {
       const body = round.bodies[index]
       if (body === undefined) unreadSegment = store().rows.segment(picked.row)
-      if (body !== undefined && replica.canAppend && runs.hasRoom) written.push(this.#write(picked, body, dateMs))
+      if (body !== undefined && replica.canAppend && runs.hasCapacity) written.push(this.#write(picked, body, dateMs))
       else this.#putBack(picked, body === undefined ? dateMs + retryMs : 0, out)
     }
     if (written.length > 0) {

@@ -61,8 +61,8 @@ export function handleJobPut (
   const isValid = requested.length <= requestJobsMax &&
     requested.every(({ tube, priority, delayMs, ttrMs, ownId, onChildFailure }) =>
       isTubeName(tube) && Buffer.byteLength(ownId) <= idempotencyKeyBytesMax && priority >= 0 &&
-      priority <= jobBounds.priorityMax &&
-      delayMs >= 0 && ttrMs >= 0 && ttrMs <= ttrMsMax && onChildFailure in childFailurePolicies
+      priority <= jobBounds.priorityMax && delayMs >= 0 && ttrMs >= 0 && ttrMs <= ttrMsMax &&
+      onChildFailure in childFailurePolicies
     )
   if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
   const jobs = requested.map(newJob)

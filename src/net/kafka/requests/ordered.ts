@@ -30,17 +30,17 @@ const deadlineMs = 15_000
 const noGeneration = -1
 
 /**
- * Whether this thread's metadata may be told to a client, however old it is. Either the slots are pinned, or the client
+ * Whether this thread's metadata may be sent to a client, however old it is. Either the slots are pinned, or the client
  * learns their generation, which the partitions check.
  */
-const mayTell = (topic: TopicImage, generationMin: number): boolean =>
+const canServe = (topic: TopicImage, generationMin: number): boolean =>
   generationMin < 0
     ? topic.slots === undefined || isPinned(topic)
     : (topic.slotRelease?.generation ?? 0) >= generationMin
 
 /** Returns -1 for each slot that the controller must be asked for. */
 function partitionsOf (topic: TopicImage, slots: readonly number[], generationMin = noGeneration): number[] {
-  const table = mayTell(topic, generationMin) ? settledSlots(topic) : undefined
+  const table = canServe(topic, generationMin) ? settledSlots(topic) : undefined
   return slots.map(slot => slotPartition(table, slot))
 }
 
@@ -57,7 +57,7 @@ export function handleOrderedSlots (
     const partitions = slots.length === 0
       ? allSlots().map(slot => slotPartition(topic.slots, slot))
       : partitionsOf(topic, slots, generationMin)
-    if (slots.length === 0 ? mayTell(topic, generationMin) : !partitions.includes(-1)) {
+    if (slots.length === 0 ? canServe(topic, generationMin) : !partitions.includes(-1)) {
       exchange.respond({ errorCode: ErrorCode.NONE, partitions, generation: topic.slotRelease?.generation ?? 0 })
     } else {
       askController<SlotsAssigned, object>(

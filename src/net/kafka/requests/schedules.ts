@@ -3,7 +3,7 @@ import { noActor } from '../../../actors/controller/messages.ts'
 import type { ScheduleRequest, SchedulesFound } from '../../../actors/partition/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Timing } from '../../../base/timing/timing.ts'
-import { schedulesLevel } from '../../../base/versions.ts'
+import { schedulesLevelProblem } from '../../../base/versions.ts'
 import type { RequestOf } from '../../../protocol/api.ts'
 import type { scheduleDelete } from '../../../protocol/apis/schedule-delete.ts'
 import type { scheduleList } from '../../../protocol/apis/schedule-list.ts'
@@ -13,7 +13,7 @@ import { noPartition, openPartition } from '../../gateway/metadata-cache.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
 import { askOne } from './ask-one.ts'
-import { askLeader, callerOf, deadlineMs } from './job-leader.ts'
+import { askLeader, callerOf, deadlineMs, reject } from './job-leader.ts'
 
 export function handleScheduleSet (
   exchange: Exchange,
@@ -46,15 +46,8 @@ function ask (
   partition: number,
   body: RequestBody<ScheduleRequest>
 ): boolean {
-  const { featureLevel } = context.metadata.cluster
-  if (featureLevel < schedulesLevel) {
-    exchange.respond({
-      errorCode: ErrorCode.UNSUPPORTED_VERSION,
-      errorMessage: `schedules need feature level ${schedulesLevel}, and the cluster is at ${featureLevel}: ` +
-        'upgrade all its brokers'
-    })
-    return true
-  }
+  const levelProblem = schedulesLevelProblem('schedules', context.metadata.cluster.featureLevel)
+  if (levelProblem !== undefined) return reject(exchange, ErrorCode.UNSUPPORTED_VERSION, levelProblem)
   if (topic === '') return askLeader(exchange, context, { ...body, caller: callerOf(exchange, context) }, responseOf)
   const image = context.metadata.byName(topic)
   const actor = openPartition(image, partition)?.actor

@@ -27,7 +27,7 @@ const tones = {
 } as const satisfies Record<string, Tone | undefined>
 const order = Object.keys(tones)
 
-/** Tells the ways apart in which a done job has ended. A child's status has them as its verdict. */
+/** Returns a job's state, or the outcome of a done job. A child's status has the outcome as its verdict. */
 export function stateOf (job: Job | JobStatus): keyof typeof tones {
   if (job.state !== 'done') return job.state
   const end = 'outcome' in job ? job.outcome : job.verdict
