@@ -32,6 +32,9 @@ export async function openRingmq (): Promise<FeatureQueue> {
   const queue = await new JobQueue({ storage: new BrokerStorage({ brokers: `127.0.0.1:${port}` }) }).start()
   const keep = 1000 * keepSeconds
   let ticks = 0
+  const tick = (): void => {
+    ticks++
+  }
   const concurrency = workers
   const leaves = new Task<Value, number>(queue, { topic: 'leaves', concurrency, handler: ({ mark }) => mark })
   const parents = new Task<Value, number>(queue, {
@@ -39,7 +42,7 @@ export async function openRingmq (): Promise<FeatureQueue> {
     concurrency,
     handler: async (_, { children }) => sum((await children()).map(({ result }) => result))
   })
-  const ticked = new Task<Value>(queue, { topic: 'ticks', concurrency, handler: () => void ticks++ })
+  const ticked = new Task<Value>(queue, { topic: 'ticks', concurrency, handler: tick })
   for (const task of [leaves, parents, ticked]) task.start()
   return {
     serverPid: server.pid,
@@ -73,11 +76,14 @@ export async function openBullmq (): Promise<FeatureQueue> {
     events.getOrInsertComputed(name, () => new QueueEvents(name, { ...options, lastEventId: '0' }))
   const flows = new FlowProducer(options)
   let ticks = 0
+  const tick = (): void => {
+    ticks++
+  }
   const working = { ...options, concurrency: workers }
   const running = [
     new Worker('leaves', async ({ data }) => data.mark, working),
     new Worker('parents', async job => sum(Object.values(await job.getChildrenValues())), working),
-    new Worker('ticks', async () => void ticks++, working)
+    new Worker('ticks', async () => tick(), working)
   ]
   // Each waiting call adds a listener.
   leaves.setMaxListeners(0)
