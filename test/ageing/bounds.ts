@@ -6,7 +6,7 @@ import { liveYear, type Week, weekCount } from './year.ts'
 
 const KiB = 1024
 const MiB = 1024 * KiB
-/** At low rates a partition relocates waiting messages once they pin eight files, and it begins a file each week. */
+/** At low rates a partition begins a file each week, and relocates waiting messages once they pin several. */
 const lagWeeks = 8
 
 export async function checkYear (t: Test, brokers: number): Promise<void> {

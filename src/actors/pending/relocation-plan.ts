@@ -21,7 +21,7 @@ export const slackLimits = { bytesMax: 32 << 20, segmentsMax: 4 } // lower in si
  * Each segment counts as at least `1 / slackFilesMax` of the slack, however small it is. A few pending messages can
  * therefore keep only about this many small files from being deleted.
  */
-const slackFilesMax = 8
+const slackFilesMax = 4
 /** When disk space is short, old segments are emptied even if that frees only one byte per this many copied bytes. */
 const livePerDeadMax = 32
 
