@@ -36,13 +36,13 @@ export async function createTopic (
       timeoutMs: 30_000
     })).topics[0]!
   let response = await create()
-  // As clients do: on a busy machine the controller may change at any time.
-  await until(
-    async () =>
-      response.errorCode !== ErrorCode.NOT_CONTROLLER ||
-      (response = await create()).errorCode !== ErrorCode.NOT_CONTROLLER,
-    'a controller is there'
-  )
+  // On a busy machine the controller may change at any time, or miss heartbeats and take brokers for dead.
+  const isPassing = (): boolean =>
+    response.errorCode === ErrorCode.NOT_CONTROLLER || /majority of their brokers/.test(response.errorMessage ?? '')
+  await until(async () => {
+    if (isPassing()) response = await create()
+    return !isPassing()
+  }, 'a controller and most brokers are there')
   const { errorCode, errorMessage, topicId } = response
   if (errorCode !== 0) throw new Error(`topic ${name}: error ${errorCode} ${errorMessage ?? ''}`)
   return topicId
