@@ -127,6 +127,22 @@ t.test('earlier versions cannot read the identity of a folder that has had a jou
   await t.rejects(folder.openDirectory(), /a newer version of RingMQ has used \/d/)
 })
 
+t.test('a journal stays while it is used, is deleted after an unused minute, and returns when needed', async t => {
+  const folder = await Folder.open(t)
+  await folder.write(30)
+  for (let i = 0; i < 3; i++) {
+    await folder.tick(journalPace.unusedTicks - 1)
+    t.equal(folder.files('.ticket').length, 4)
+    await folder.write(1)
+  }
+  await folder.tick(journalPace.unusedTicks + journalPace.retryTicks + 10)
+  t.same([...folder.files('journal-'), ...folder.files('.ticket')], [])
+  await folder.write(40)
+  t.equal(folder.files('.ticket').length, 4)
+  folder.losePower()
+  t.equal((await folder.openLog(0)).log.logEndOffset, 73)
+})
+
 t.test('a failed journal is replaced, and no group is rejected', async t => {
   const folder = await Folder.open(t)
   await folder.write(30)

@@ -26,7 +26,7 @@ export function paceJournals (world: World, counts: JournalCounts, isEager: bool
   const fileBytes = pick(8192, 16_384, 65_536)
   const eager = isEager ? { logsMin: pick(1, 1, 2), groupsBeforeTicket: pick(1, 1, 3) } : {}
   return undoAll(
-    adjust(journalPace, { fileBytes, ...eager, idleTicks: pick(1, 5), retryTicks: 1 }),
+    adjust(journalPace, { fileBytes, ...eager, idleTicks: pick(1, 5), unusedTicks: pick(0, 1, 60, 60), retryTicks: 1 }),
     override(Journal.prototype, 'add', add =>
       function (this: Journal, ...group) {
         const isTaken = add.apply(this, group)

@@ -86,6 +86,8 @@ export class Journal {
   /** Serializes the background work. Concurrent syncs of segments would take the slots that records need. */
   #work: Promise<void> = Promise.resolve()
   #isSyncingIdle = false
+  /** The number of ticks since a group was added. The journal's manager counts them. */
+  unusedTicks = 0
   hasEnded = false
   /** Whether a log has closed without returning its ticket, so that it needs this journal when it opens again. */
   hasOrphans = false
@@ -143,6 +145,7 @@ export class Journal {
     onRecorded: OnRecorded
   ): boolean {
     if (this.hasEnded || !this.#next.add(ticket.number, parts, bytes, position)) return false
+    this.unusedTicks = 0
     ticket.end = endOffset
     ticket.onRecorded = onRecorded
     this.#waiting.push(ticket)
@@ -258,11 +261,15 @@ export class Journal {
     this.#work = this.#work.then(work).catch((error: unknown) => this.fail(error))
   }
 
-  /** Ends the journal, and tells its logs to return their tickets. */
   fail (error: unknown): void {
     if (this.hasEnded) return
-    this.hasEnded = true
     this.#options.onFailure(error)
+    this.end()
+  }
+
+  /** Ends the journal, and tells its logs to return their tickets. */
+  end (): void {
+    this.hasEnded = true
     for (const { holder } of [...this.#tickets]) holder.journalEnded()
   }
 

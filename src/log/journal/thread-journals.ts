@@ -20,6 +20,8 @@ export const journalPace = {
   /** A ticket costs two syncs of the log's folder, so a log takes one only after this many groups that could share. */
   groupsBeforeTicket: 8,
   idleTicks: 5,
+  /** A journal ends after this time without a group, so that one busy moment does not take its space for ever. */
+  unusedTicks: 60,
   retryTicks: 30
 }
 /** Sharing continues for this many lone groups, because the first group after each record is a lone one. */
@@ -97,6 +99,7 @@ export class ThreadJournals {
       if (this.#journal?.isOpen === true) this.#journal.syncIdle()
       this.#replay.forgetUnused()
     }
+    if (this.#journal?.isOpen === true && ++this.#journal.unusedTicks > journalPace.unusedTicks) this.#journal.end()
     if (this.#work !== undefined) return
     if (this.#journal?.hasEnded === true && !this.#journal.hasTickets) this.#start(this.#retire(this.#journal))
     else if (this.#ticks >= this.#sweepAtTick) this.#start(this.#sweep())
