@@ -18,7 +18,8 @@ const topTen = (merge: 'sum' | 'max', label: string, query: string): Queries => 
 /** Each of these numbers is red when it is above 0. */
 const problems: Queries = {
   'Brokers down': `sum(max by (broker) (${of('broker_down')}))`,
-  'Offline partitions': `max(${of('offline_partitions')})`,
+  // Without a majority, no controller counts the offline partitions, but each broker still counts its own.
+  'Offline partitions': `max(${of('offline_partitions')}) > 0 or max(${of('leaderless_partitions')})`,
   'Under-replicated partitions': `sum(${of('under_replicated_partitions')})`,
   'Damaged partitions': `sum(${of('quarantined_partitions')})`,
   'Buried jobs': `sum(${of('jobs_buried')})`,

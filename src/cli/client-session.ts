@@ -177,7 +177,7 @@ export async function withSession (
     logger?.info({ command: name }, 'command done')
   } catch (error) {
     logger?.error({ command: name, error }, 'command failed')
-    const { text, code } = describeFailure(error, placeOf(config))
+    const { text, code } = describeFailure(error, { ...placeOf(config), isCluster: cluster.brokerCount > 1 })
     throw new CliError(text, code)
   } finally {
     cluster.close()

@@ -52,6 +52,8 @@ export interface FailurePlace extends TargetFlags {
   /** The brokers of the profile `default`, if it was skipped because the command names others. */
   readonly defaultBrokers?: readonly string[] | undefined
   readonly brokers: readonly string[]
+  /** Whether a broker has responded and named others, so that one failed connection says nothing about the rest. */
+  readonly isCluster?: boolean
   readonly topic: string
   readonly timeoutMs: number
 }
@@ -131,12 +133,14 @@ function describeConnection ({ address, code, node, advice: cause }: ConnectionE
   const { brokers, timeoutMs, profile } = place
   const isSecurity = cause !== undefined && code !== 'TIMEOUT'
   if (isSecurity && profile !== undefined) return `cannot reach ${address} (${code}): ${cause}; ${profileAdvice(place)}`
+  const outage = 'that broker or a majority of the brokers may be down'
   // The bootstrap broker responded, but an advertised address in its metadata is unreachable.
   if (node !== undefined) {
     const what = code === 'TIMEOUT' ? `no response within ${timeoutMs} ms` : code
-    return `cannot reach ${address} (${what}), the advertised address of broker ${node}; ` +
+    return `cannot reach ${address} (${what}), the advertised address of broker ${node}; ${outage}; ` +
       'if it is running, set its advertised_addr and advertised_port to an address that clients can reach'
   }
+  if (code === 'ECONNREFUSED' && place.isCluster === true) return `cannot reach ${address} (${code}); ${outage}`
   if (code === 'ECONNREFUSED' && profile !== undefined) {
     return `cannot reach ${brokers.join(' or ')} (${code}): nothing listens there; check the brokers of ${profile}`
   }

@@ -432,7 +432,9 @@ const json: Serializer<unknown> = {
 }
 
 function print (error: unknown, job: Job | undefined): void {
-  console.error(job === undefined ? 'jobs:' : `job ${job.id} of ${job.topic}, attempt ${job.attempts}:`, error)
+  if (job !== undefined) console.error(`job ${job.id} of ${job.topic}, attempt ${job.attempts}:`, error)
+  // An outage repeats its error for every retry, and the stack adds nothing.
+  else console.error('jobs:', error instanceof RingMQError && error.canRetry ? `${error.message}; retrying` : error)
 }
 
 function printCut ({ id, topic }: Job): void {

@@ -15,7 +15,7 @@ t.test('each failure is one line with what, where and what to try', async t => {
     [new ConnectionError(at, 'GARBLED'), /^cannot reach a:1 or b:2 \(GARBLED\): .*is this a broker's port\?/, 5],
     [
       new ConnectionError({ host: '::1', port: 9 }, 'ECONNREFUSED', { node: 3 }),
-      /^cannot reach \[::1\]:9 \(ECONNREFUSED\), .*broker 3.*advertised_addr and advertised_port/,
+      /^cannot reach \[::1\]:9 \(ECONNREFUSED\), .*broker 3.*majority.*advertised_addr and advertised_port/,
       5
     ],
     [new BrokerError(3), /^there is no topic demo; .*create-topic --topic demo/, 4],
@@ -41,6 +41,13 @@ t.test('each failure is one line with what, where and what to try', async t => {
     t.equal(found.code, code)
     t.notMatch(found.text, /\n/)
   }
+})
+
+t.test('a dead broker of a cluster that has responded is named alone', async t => {
+  t.same(describeFailure(new ConnectionError({ host: 'b', port: 2 }, 'ECONNREFUSED'), { ...place, isCluster: true }), {
+    text: 'cannot reach b:2 (ECONNREFUSED); that broker or a majority of the brokers may be down',
+    code: exitCode.unreachable
+  })
 })
 
 t.test("who asks at the port for beanstalkd's clients is told so", async t => {

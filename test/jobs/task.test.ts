@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { DatabaseSync } from 'node:sqlite'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
-import type { RingMQError } from '../../src/client/errors/error.ts'
+import { RingMQError } from '../../src/client/errors/error.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { MemoryStorage } from '../../src/jobs/memory/storage.ts'
 import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
@@ -325,6 +325,18 @@ t.test('jobs are done although onError fails', async t => {
   await task.put('x')
   await until(async () => (await queue.allStats()).size === 0)
   t.match(printed(), [{ args: [/^job 1 of a, attempt 1/, { message: 'of onError' }] }])
+})
+
+t.test('by default, an outage is printed without a stack', async t => {
+  const { promise: printed, resolve } = Promise.withResolvers<unknown>()
+  t.capture(console, 'error', (_, failure) => resolve(failure))
+  const storage = new MemoryStorage()
+  await using queue = await new JobQueue({ storage }).start()
+  t.capture(storage, 'claim', async () => {
+    throw new RingMQError('UNAVAILABLE', 'the storage is down', { canRetry: true })
+  })
+  new Task<void>(queue, { topic: 'a', handler: () => {} }).start()
+  t.equal(await printed, 'the storage is down; retrying')
 })
 
 t.test('an onError that rejects is printed, and does not end the process', async t => {

@@ -210,11 +210,11 @@ export class Keys {
     yield* this.#inTurns(this.#full)
   }
 
-  /** Returns the keys with the most ready jobs, with the largest backlog first. It reads all keys. */
+  /** Returns the keys with the most ready jobs, and then those with only reserved jobs. It reads all keys. */
   busiest (count: number): KeyCounts[] {
     const top: Key[] = []
     for (const key of [this.#keyless, ...this.#byName.values()]) {
-      if (key.ready.count <= (top[count - 1]?.ready.count ?? 0)) continue
+      if (key.ready.count + key.running === 0 || key.ready.count <= (top[count - 1]?.ready.count ?? -1)) continue
       top.splice(top.findLastIndex(({ ready }) => ready.count >= key.ready.count) + 1, 0, key)
       if (top.length > count) top.pop()
     }

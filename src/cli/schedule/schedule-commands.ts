@@ -11,6 +11,7 @@ import { Admission } from '../../client/admission.ts'
 import { TopicRouter } from '../../client/cluster/topic-router.ts'
 import { isDenial } from '../../client/errors/broker-error.ts'
 import { JobClient } from '../../client/jobs/job-client.ts'
+import type { JobStatus } from '../../client/jobs/job-status.ts'
 import { timingOf } from '../../client/schedule-timing.ts'
 import { MessageSchedules } from '../../client/schedules/message-schedules.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
@@ -82,7 +83,7 @@ export async function listSchedules (session: Session, flags: ScheduleFlags): Pr
     schedules.push(...await new JobClient(session.cluster).schedules.list(place?.tube))
   }
   if (flags.json === true) printJson(schedules)
-  else if (schedules.length > 0) console.log(schedulesAsText(schedules))
+  else if (schedules.length > 0) console.log(schedulesAsText(schedules, await lastJobs(session, schedules)))
   else printLine(place === undefined ? 'there are no schedules' : `${placeText(place)} has no schedules`)
 }
 
@@ -143,6 +144,12 @@ function parseTiming (flags: ScheduleFlags, kind: 'messages' | 'jobs'): Timing {
 
 function parsePolicy<Policy> (flag: string, text: string | undefined, policies: readonly Policy[]): Policy | undefined {
   return text === undefined ? text : policies.find(policy => policy === text) ?? reject(flag, text, policies.join(', '))
+}
+
+/** A run only puts a job, so the job's state shows whether the schedule's work gets done. */
+async function lastJobs ({ cluster }: Session, schedules: readonly AnySchedule[]): Promise<JobStatus[]> {
+  const ids = schedules.flatMap(({ lastRun }) => lastRun !== null && 'jobId' in lastRun ? [lastRun.jobId] : [])
+  return await new JobClient(cluster).statuses(ids)
 }
 
 /** The first request to the job queue would create its topic. */

@@ -1,5 +1,6 @@
 /** Formats schedules as text. Times are shown on the clocks of each schedule's time zone. */
 import { exactDuration } from '../../base/text/units.ts'
+import type { JobStatus } from '../../client/jobs/job-status.ts'
 import type { JobSchedule } from '../../client/schedules/job-schedules.ts'
 import type { Schedule } from '../../client/schedules/schedule.ts'
 import { Table } from '../terminal/table.ts'
@@ -18,11 +19,14 @@ export function scheduleAsLines (schedule: AnySchedule): string[] {
   ]
 }
 
-export function schedulesAsText (schedules: readonly AnySchedule[]): string {
+/** @param jobs  the jobs of the last runs */
+export function schedulesAsText (schedules: readonly AnySchedule[], jobs: readonly JobStatus[]): string {
+  const states = new Map(jobs.filter(({ state }) => state !== 'unknown').map(({ id, state }) => [id, state]))
   const table = new Table(['name', 'to', 'ticks', 'next runs', 'last run', 'dropped'])
   for (const schedule of schedules) {
     const { name, nextRuns: [first, ...later], droppedTicks } = schedule
-    table.push([name, placeText(schedule), ticksText(schedule), first!.localTime, lastRunText(schedule), droppedTicks])
+    const lastRun = lastRunText(schedule, states)
+    table.push([name, placeText(schedule), ticksText(schedule), first!.localTime, lastRun, droppedTicks])
     for (const { localTime } of later) table.push(['', '', '', localTime, '', ''])
   }
   return table.toString()
@@ -36,7 +40,9 @@ function ticksText ({ timing: { cron, timeZone, everyMs, offsetMs } }: AnySchedu
   return `every ${exactDuration(everyMs)}${offsetMs === 0 ? '' : ` + ${exactDuration(offsetMs)}`}`
 }
 
-function lastRunText ({ lastRun }: AnySchedule): string {
+function lastRunText ({ lastRun }: AnySchedule, states?: ReadonlyMap<number, string>): string {
   if (lastRun === null) return 'none'
-  return `${lastRun.localTime} (${'jobId' in lastRun ? `job ${lastRun.jobId}` : `offset ${lastRun.offset}`})`
+  if (!('jobId' in lastRun)) return `${lastRun.localTime} (offset ${lastRun.offset})`
+  const state = states?.get(lastRun.jobId)
+  return `${lastRun.localTime} (job ${lastRun.jobId}${state === undefined ? '' : `, ${state}`})`
 }

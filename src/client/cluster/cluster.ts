@@ -110,6 +110,11 @@ export class Cluster {
     return this.#security.isUsed
   }
 
+  /** The number of brokers in the latest metadata; 0 until a broker has responded. */
+  get brokerCount (): number {
+    return this.#nodes.size
+  }
+
   /** Aborted, with a {@link ClosedError}, by {@link close}. */
   get closed (): AbortSignal {
     return this.#closed.signal

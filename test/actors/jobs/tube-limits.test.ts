@@ -85,7 +85,11 @@ t.test('a key at its limit is passed over, and an operator sees which', async t 
     heldBy: 'keyConcurrency',
     keys: 2,
     keysAtLimit: 2,
-    busiestKeys: [{ key: 'a', ready: 3, reserved: 2 }, { key: /^$/, ready: 1, reserved: 2 }]
+    busiestKeys: [
+      { key: 'a', ready: 3, reserved: 2 },
+      { key: /^$/, ready: 1, reserved: 2 },
+      { key: 'b', ready: 0, reserved: 1 }
+    ]
   })
   const next = waitFor(jobs)
   await jobs.finish(claimed[1].id, claimed[1].token, 'deleted')

@@ -26,7 +26,7 @@ t.test('an operator sets, watches and deletes schedules', async t => {
   await broker.clock.advance('3h')
   const { stdout } = await run('list')
   t.match(stdout, /│ report +│ topic reports\/0 +│ .* │ \S+ 12:00:00\+09:00 \(offset \d+\) +│ 0 +│/)
-  t.match(stdout, /│ sweep +│ tube cleanup +│ .* │ \S+ 03:10:00Z +│ \S+ 02:10:00Z \(job 1\) +│ 2 +│/)
+  t.match(stdout, /│ sweep +│ tube cleanup +│ .* │ \S+ 03:10:00Z +│ \S+ 02:10:00Z \(job 1, ready\) +│ 2 +│/)
   t.match(JSON.parse((await run('list', '--tube', 'cleanup', '--json')).stdout), [{ name: 'sweep', droppedTicks: 2 }])
   const metrics = async (): Promise<string> => await (await fetch(`http://${broker.address}/metrics`)).text()
   await until(async () => /^ringmq_schedules\S* 2$/m.test(await metrics()), 'the gauge counts both schedules')

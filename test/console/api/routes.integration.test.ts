@@ -344,6 +344,8 @@ t.test('a flow runs within limits, and its results are read', async t => {
     }
   )
   t.has(await ok(`GET /jobs/${id}`), { state: 'blocked', children: 2, unfinishedChildren: 2, onChildFailure: 'fail' })
+  t.match((await ok(`GET /jobs/${id}`)).findings, [{ code: 'blocked', detail: /children: 2/ }])
+  t.equal((await api('PUT /tubes/resize/limits', { attemptsMax: 65_536 })).status, 400)
   const waiting = ok(`GET /jobs/${id}/status?wait=60s`)
   const reserve = async (tube: string): Promise<any> =>
     (await ok(`POST /tubes/${tube}/reserve?limit=9&wait=30s`)).items[0]

@@ -1,5 +1,6 @@
 /** The endpoints for tubes and jobs. */
 import * as v from 'valibot'
+import { jobBounds } from '../../../base/domain/job-bounds.ts'
 import {
   boundedBytes,
   bytes,
@@ -81,7 +82,7 @@ export const tube = v.object({
     v.array(v.object({ key: v.string(), ready: v.number(), reserved: v.number() })),
     'Up to 10 keys. Empty in the list of tubes.'
   ),
-  oldestReadyMs: doc(v.number(), 'The longest time that a ready job has been waiting.'),
+  oldestReadyMs: doc(v.number(), 'The longest time that a ready job has been waiting under the current leader.'),
   waiting: doc(v.number(), 'The number of workers that wait for a job.'),
   put: doc(v.number(), "Like `deleted` and `timeouts`, counted since the election of the queue's leader."),
   deleted: v.number(),
@@ -162,6 +163,7 @@ export const getTube = endpoint({
   method: 'GET',
   path: '/tubes/:tube',
   summary: 'Describe a tube',
+  description: '`heldBy` names a pause or limit at once. `findings` explain a limit once a job has waited for 5 s.',
   right: 'Describe on the tube',
   params: ofTube,
   response: tube
@@ -256,7 +258,7 @@ export const setLimits = endpoint({
     rate: v.optional(doc(int32(), limitTexts.rate), 0),
     per: v.optional(duration('60s', '60s; the period of `rate`'), '1s'),
     burst: v.optional(doc(int32(), limitTexts.burst), 0),
-    attemptsMax: v.optional(doc(int32(), limitTexts.attemptsMax), 0)
+    attemptsMax: v.optional(doc(whole(0, jobBounds.attemptsMax), limitTexts.attemptsMax), 0)
   })
 })
 
@@ -264,6 +266,7 @@ export const getJob = endpoint({
   method: 'GET',
   path: '/jobs/:id',
   summary: 'Show a job, and explain its failures',
+  description: 'To see why a ready job does not start, read the `findings` of its tube.',
   right: 'Read on the tube',
   params: ofJob,
   query: showing,

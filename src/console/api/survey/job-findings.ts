@@ -17,6 +17,9 @@ export function jobFindings (job: SeenJob): Finding[] {
   if (job.outcome === 'cancelled') add('cancelled', 'The job, or another one of its flow, was deleted before it ran.')
   if (job.outcome === 'failed') add('given-up', 'The job was buried, and its flow has gone on without it.')
   if (state === 'done') return findings
+  if (state === 'blocked') {
+    add('blocked', `The job runs when its children have ended. Unfinished children: ${job.unfinishedChildren}.`)
+  }
   if (state === 'failed') {
     add(
       'child-buried',
@@ -61,7 +64,8 @@ export function tubeFindings (tube: TubeCounts): Finding[] {
   else if (hold !== undefined) {
     if (oldestReadyMs >= waitingMs) add('limited', `Ready jobs wait because ${hold}. More workers would not help.`)
   } else if (ready > 0 && oldestReadyMs >= waitingMs && waiting === 0) {
-    const waited = `A job has been ready for ${spanAsText(oldestReadyMs)}`
+    // A new leader counts from its election.
+    const waited = `A job has been ready for at least ${spanAsText(oldestReadyMs)}`
     if (reserved === 0) add('no-workers', `${waited}, and no worker asks for one. Start a worker for this tube.`)
     else add('workers-busy', `${waited}, and all workers are busy. Add workers, or make them faster.`)
   }

@@ -58,8 +58,9 @@ function Details ({ job }: { job: Job }): VNode {
   const { hrefWith } = useAddress()
   const { id, state, parent } = job
   const isDone = state === 'done'
+  const why = state === 'blocked' ? 'Why this job waits' : 'Why this job failed'
   return <>
-    <Findings title={isDone ? 'How this job ended' : 'Why this job failed'} findings={job.findings} />
+    <Findings title={isDone ? 'How this job ended' : why} findings={job.findings} />
     {job.lastError !== null && <Notice tone='bad' title='Last error'>
       <p>
         <code>{job.lastError}</code>
