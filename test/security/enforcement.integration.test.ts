@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { type Acl, clusterResource, Operation, ResourceType } from '../../src/base/domain/acl.ts'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { timingOf } from '../../src/client/schedule-timing.ts'
 import type { BrokerOptions } from '../../src/index.ts'
 import { deniedElementsMax } from '../../src/net/kafka/rights/denials.ts'
 import { rules } from '../../src/net/kafka/rights/rules.ts'
@@ -223,6 +224,18 @@ t.test('a request that repeats a change gets one line in the audit log', async t
   const topics = [0, 1, 2].map(offset => ({ name: 'trimmed', partitions: [{ index: 0, offset }] }))
   await client.call(apis.deleteRecords, 2, { topics, timeoutMs: 30_000 })
   t.match(await audited('User:trimmer', 'deleteRecords'), '0 below 0; 0 below 1; 0 below 2')
+})
+
+t.test('the audit log reports the deletion of a schedule only if there was one', async t => {
+  await createTopic(admin, 'ticks')
+  const client = await userWith(t, 'planner', [allowing('planner', Write, 'ticks')])
+  const timing = timingOf({ every: '3650d' }, 'messages')
+  const schedule = { topic: 'ticks', name: 'real', timing, value: new Uint8Array(1) }
+  // The new partition rejects requests until its leader is established.
+  await until(async () => (await client.call(apis.scheduleSet, 0, schedule)).errorCode === NONE)
+  for (const name of ['real', 'absent']) await client.call(apis.scheduleDelete, 0, { topic: 'ticks', name })
+  t.notMatch(await audited('User:planner', 'delete the schedule real'), /[A-Z]+_[A-Z]+/)
+  t.match(await audited('User:planner', 'delete the schedule absent'), 'RESOURCE_NOT_FOUND')
 })
 
 t.test('a super user needs no ACL', async t => {

@@ -27,7 +27,11 @@ export function changeOf ({ type }: Resource<never>, name: string, detail?: stri
 /** @param rowsOf  returns the rows of the response, unless it has only one error for all changes */
 export function audited<Name extends ApiName> (
   changesOf: (request: Request<Name>, context: RequestContext) => readonly Change[],
-  rowsOf?: (response: Response<Name>, context: RequestContext) => ReadonlyArray<Outcome & { name?: string | null }>
+  rowsOf?: (
+    response: Response<Name>,
+    context: RequestContext,
+    changes: readonly Change[]
+  ) => ReadonlyArray<Outcome & { name?: string | null }>
 ): Rule<Name> {
   return next => (exchange, request, context) => {
     const isTrial = (request as { validateOnly?: boolean }).validateOnly === true
@@ -37,7 +41,8 @@ export function audited<Name extends ApiName> (
       exchange.outlivesClient = true
       exchange.amend((response: Response<Name>) => {
         const errors = new Map<string | null | undefined, number>()
-        for (const row of rowsOf?.(response, context) ?? []) errors.set(row.name, errors.get(row.name) || errorOf(row))
+        const rows = rowsOf?.(response, context, changes) ?? []
+        for (const row of rows) errors.set(row.name, errors.get(row.name) || errorOf(row))
         for (const { name, resource, detail } of changes) {
           const errorCode = (response as Pick<Outcome, 'errorCode'>).errorCode || errors.get(name)
           const failure = errorCode ? errorName(errorCode) : undefined

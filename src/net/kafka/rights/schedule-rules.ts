@@ -3,6 +3,7 @@
  * replacing and deleting one, and it filters the list.
  */
 import { Operation, tubeResource } from '../../../base/domain/acl.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { audited, type Change, changeOf } from './changes.ts'
 import { depending, named, type Need, needs, topic } from './needs.ts'
 import { chain, type Rules, whole } from './rule.ts'
@@ -29,7 +30,12 @@ export const scheduleRules: Rules<`schedule${'Set' | 'Delete' | 'List'}`> = {
   scheduleSet: chain<'scheduleSet'>(whole(needs(Operation.Write, resource), denial => denial), audited(changes('set'))),
   scheduleDelete: chain<'scheduleDelete'>(
     whole(needsOn(Operation.Write, Operation.Delete), denial => denial),
-    audited(changes('delete'))
+    // The client gets no error if there was no such schedule, but the audit log must not report a deletion.
+    audited(
+      changes('delete'),
+      ({ schedules = [] }, _context, changes) =>
+        schedules.length > 0 ? [] : changes.map(({ name }) => ({ name, errorCode: ErrorCode.RESOURCE_NOT_FOUND }))
+    )
   ),
   scheduleList: whole<'scheduleList'>(needsOn(Operation.Read, Operation.Read), denial => denial)
 }
