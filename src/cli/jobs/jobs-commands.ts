@@ -103,6 +103,9 @@ async function peekJob (client: JobClient, id: number, count: number, json: bool
   else {
     for (const line of jobAsText(job, systemClock.wallMs())) printLine(line)
     if (children.length > 0) console.log(childrenAsText(children))
+    if (children.some(({ verdict }) => verdict === 'unknown')) {
+      printNote('an unknown child no longer exists, or is in a tube that this client may not read')
+    }
   }
   if (job.children > children.length) {
     printNote(`it has ${job.children - children.length} more children; see them with --count N`)

@@ -84,7 +84,8 @@ export async function listSchedules (session: Session, flags: ScheduleFlags): Pr
   }
   if (flags.json === true) printJson(schedules)
   else if (schedules.length > 0) console.log(schedulesAsText(schedules, await lastJobs(session, schedules)))
-  else printLine(place === undefined ? 'there are no schedules' : `${placeText(place)} has no schedules`)
+  else if (place !== undefined) printLine(`${placeText(place)} has no schedules`)
+  else printLine(`there are no schedules${session.cluster.isSecured ? ' that this client may read' : ''}`)
 }
 
 export async function deleteSchedule (

@@ -41,7 +41,8 @@ export async function requestExtension<A extends AnyApi> (
     }
     throw new BrokerError(
       ErrorCode.UNSUPPORTED_VERSION,
-      `${formatAddress(connection.address)} has no ${feature.name}: it is not RingMQ, or an earlier version`
+      `${formatAddress(connection.address)} has no ${feature.name}: it is not RingMQ, or an earlier version, ` +
+        `below feature level ${feature.level}`
     )
   }
 }

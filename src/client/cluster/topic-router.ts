@@ -50,7 +50,7 @@ export class TopicRouter {
   }
 
   /** Like {@link find}, for a caller that needs `operation` on the topic, which a denial then names. */
-  async findFor (operation: 'Read' | 'Write', name: string, create: boolean): Promise<KnownTopic> {
+  async findFor (operation: 'Read' | 'Write' | 'Alter', name: string, create: boolean): Promise<KnownTopic> {
     return await this.find(name, create).catch(error => {
       throw lookupFailure(error, name, operation, this.cluster.username)
     })

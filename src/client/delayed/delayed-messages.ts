@@ -62,7 +62,7 @@ export class DelayedMessages {
   async request (action: Action, name: MessagePlace | OwnName, dueMs = -1): Promise<DelayedMessage> {
     this.#admission.enter(0)
     try {
-      const topic = this.#knownTopic(name) ?? await this.#findTopic(name)
+      const topic = this.#knownTopic(name) ?? await this.#findTopic(action, name)
       if (topic === undefined) return unknown(name, undefined)
       const partition = 'ownId' in name
         ? keyPartition(Buffer.from(name.partitionBy ?? name.ownId), topic.partitions.length)
@@ -107,9 +107,9 @@ export class DelayedMessages {
    * Looks up the message's topic. It returns undefined if no topic matches the prefix of a message id.
    * @throws BrokerError  if the topic is given by name and does not exist
    */
-  async #findTopic (name: MessagePlace | OwnName): Promise<KnownTopic | undefined> {
+  async #findTopic (action: Action, name: MessagePlace | OwnName): Promise<KnownTopic | undefined> {
     return 'ownId' in name
-      ? await this.#router.find(name.topic, false)
+      ? await this.#router.findFor(action === 'query' ? 'Read' : 'Write', name.topic, false)
       : await this.#router.findByPrefix(name.topicPrefix)
   }
 

@@ -50,7 +50,7 @@ export async function releaseSlots (
   name: string,
   options: ReleaseSlotsOptions
 ): Promise<ReleasedSlots> {
-  return await new SlotRelease(router, await router.find(name, false), options).run()
+  return await new SlotRelease(router, await router.findFor('Alter', name, false), options).run()
 }
 
 class SlotRelease {

@@ -49,7 +49,8 @@ t.test('a broker that has no delayed messages is named, at once', async t => {
   const client = new RingMQ({ brokers: [`${address.host}:${address.port}`], timeoutMs: 60_000 })
   const expected = {
     code: 'UNSUPPORTED_VERSION',
-    message: `${address.host}:${address.port} has no delayed messages: it is not RingMQ, or an earlier version`,
+    message: `${address.host}:${address.port} has no delayed messages: it is not RingMQ, or an earlier version, ` +
+      'below feature level 3',
     canRetry: false
   }
   await t.rejects(client.delayedProducer().produceDelayed({ topic: 'orders', value: '' }, 1), expected)
