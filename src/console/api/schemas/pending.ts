@@ -86,6 +86,7 @@ export const getDelayed = endpoint({
   method: 'GET',
   path: '/topics/:topic/delayed/:id',
   summary: 'Show the state and history of a delayed message',
+  description: 'In every route of a delayed message, `{id}` may also be `own:KEY`, with its idempotency key.',
   right: 'Read on the topic',
   params: ofDelayed,
   query: byOwnId,

@@ -152,7 +152,8 @@ export const releaseSlots = endpoint({
   method: 'POST',
   path: '/topics/:topic/release-slots',
   summary: 'Free the ordering slots of a topic that all groups have read',
-  right: 'Alter and Read on the topic, Delete for its messages; Describe on the cluster and on all groups',
+  right: 'Alter and Read on the topic, Delete and DescribeConfigs for its messages; ' +
+    'Describe on the cluster and on all groups',
   params: ofTopic,
   body: v.strictObject({
     deleteMessages: doc(v.optional(v.boolean()), 'Delete the messages, which a later group would read out of order.'),
