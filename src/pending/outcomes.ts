@@ -15,6 +15,7 @@ export class Outcomes {
   readonly #byId = new OffsetTable(slot => this.#ids[slot]!)
   /** The slot for the next outcome. */
   #next = 0
+  #highestId = -1
 
   constructor (max = outcomesMax) {
     this.#max = max
@@ -41,8 +42,8 @@ export class Outcomes {
 
   /** @param offset  the offset at which the message was delivered, or -1; for a job, the token that ended it */
   add (id: number, outcome: number, offset: number): void {
-    // A row can end twice when part of the log is replayed again.
-    const known = this.#byId.find(id)
+    // A row can end twice when part of the log is replayed again. Rows mostly end in order, which needs no search.
+    const known = id > this.#highestId ? -1 : this.#byId.find(id)
     if (known !== -1) {
       this.#outcomes[known] = outcome
       this.#offsets[known] = offset
@@ -51,6 +52,7 @@ export class Outcomes {
     const slot = this.#next
     if (slot === this.#ids.length && slot < this.#max) this.#grow()
     if (this.#byId.count === this.#max) this.#byId.remove(this.#ids[slot]!)
+    this.#highestId = Math.max(this.#highestId, id)
     this.#ids[slot] = id
     this.#outcomes[slot] = outcome
     this.#offsets[slot] = offset

@@ -39,8 +39,8 @@ export class JobClaim implements Requester, Work {
       return this.#exchange.respond({ errorCode: undeliverableCode(reply as Undeliverable) })
     }
     const { errorCode, jobs } = reply as JobsClaimed
-    // The bodies are borrowed and the response is sent later, so they are copied.
-    this.#exchange.respond({ errorCode, jobs: jobs.map(job => ({ ...job, body: job.body.slice() })) })
+    // The bodies are borrowed and the response is sent later, so they are copied, small ones into Node's pool.
+    this.#exchange.respond({ errorCode, jobs: jobs.map(job => ({ ...job, body: Buffer.from(job.body) })) })
   }
 
   /** Tells the leader to reply now, with the jobs that it has so far. */
