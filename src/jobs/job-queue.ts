@@ -466,7 +466,7 @@ export class JobQueue {
    *
    * @throws RingMQError  NOT_SUPPORTED; CLOSED if the queue stops first; UNAVAILABLE if the timeout ends in an outage
    *
-   * @example const { state, result } = await queue.waitFor(id, { timeout: '30s' })
+   * @example const { state, result } = await queue.waitFor(await queue.put('resize', 'cat.png', { keep: '1m' }))
    */
   async waitFor (id: number, options: WaitForOptions = {}): Promise<JobStatus> {
     this.#checkAccepting()

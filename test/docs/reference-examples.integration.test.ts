@@ -23,8 +23,9 @@ const shortNames: Readonly<Record<string, string>> = {
 /** What the program around an example has. */
 const surroundings = `
 import { type Broker, type ConsumedMessage, RingMQ, startBroker, type TransactionListener } from '${root}/src/index.ts'
-import { type Job, JobQueue, Task } from '${root}/src/jobs/index.ts'
+import { type Job, JobQueue, PermanentError, Task } from '${root}/src/jobs/index.ts'
 declare const broker: Broker, client: RingMQ, id: string, job: Job, lines: string[], listener: TransactionListener, message: ConsumedMessage, password: string, queue: JobQueue
+declare const photos: string[], resize: Task<string, string>, zip: Task<string>, reports: Task<{ format: string }>
 interface Order { item: string }
 declare function store (...values: unknown[]): Promise<void>
 declare function sendMail (value: unknown): Promise<void>
@@ -75,6 +76,8 @@ t.test('every example compiles', async t => {
 const manualSurroundings = `
 declare const client: import('ringmq').RingMQ, consumer: import('ringmq').Consumer, lines: string[]
 declare const message: import('ringmq').ConsumedMessage, queue: import('ringmq/jobs').JobQueue
+declare const RingMQ: typeof import('ringmq').RingMQ, startBroker: typeof import('ringmq').startBroker
+declare const Task: typeof import('ringmq/jobs').Task
 interface Order { item: string }
 declare function store (value: unknown): Promise<void>
 declare function sendMail (value: unknown): Promise<void>
