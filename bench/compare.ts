@@ -129,7 +129,9 @@ async function runTurn (
 async function runRound (subjects: readonly Broker[], row: Row): Promise<number[]> {
   const costs = subjects.map((): number[] => [])
   for (let turn = -warmupTurns; turn < turns; turn++) {
-    for (const index of turn % 2 === 0 ? subjects.keys() : [...subjects.keys()].reverse()) {
+    // The order rotates. Reversing it would give the first and the last broker two turns in a row, with warm caches.
+    for (const place of subjects.keys()) {
+      const index = (warmupTurns + turn + place) % subjects.length
       const cost = await row.turn(subjects[index]!, ways[index - 1]?.topic)
       if (turn >= 0) costs[index]!.push(cost)
     }
