@@ -15,7 +15,7 @@ export const scheduleTiming = struct({
   missed: string(),
   /** `allow` or, only for jobs, `skip`. */
   overlap: string()
-})
+}).or({ cron: '', timeZone: '', everyMs: 0, offsetMs: 0, windowMs: 0, missed: '', overlap: '' })
 
 /** A tick, with the offset that the schedule's time zone has at that moment. */
 const tick = { atMs: int64(), utcOffsetMs: int32() }
