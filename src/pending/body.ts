@@ -94,7 +94,7 @@ export function writeRecord (body: Uint8Array, offsetDelta: number, into: Uint8A
   at = writeVarint(offsetDelta, into, at)
   into.set(body.subarray(bodyHeadBytes, fieldsEnd), at)
   at = writeVarint(headers, into, at + fieldsEnd - bodyHeadBytes)
-  into.set(body.subarray(fieldsEnd), at)
+  if (fieldsEnd < body.length) into.set(body.subarray(fieldsEnd), at)
   at = writeVarint(createdName.length, into, at + body.length - fieldsEnd)
   into.set(createdName, at)
   at = writeVarint(digits.length, into, at + createdName.length)

@@ -42,17 +42,17 @@ interface FilePieces {
   readonly parts: Part[]
   bytes: number
 }
-interface Part {
+/** The range that must be read for one body. */
+interface Part extends BodyPlace {
+  /** The body's index among the wanted ones, and where its range begins in the bytes that were read. */
   readonly index: number
-  readonly start: number
-  readonly end: number
+  start: number
   /** If it is defined, the range is the whole pack that holds the body. */
   readonly packed: Packed | undefined
 }
 interface Packed extends PackShare {
   readonly bodyBytes: number
 }
-interface Place extends BodyPlace, Pick<Part, 'index' | 'packed'> {}
 
 export interface BodiesRead extends Effect {
   /** The number of bytes between the bodies, or in their packs, that are read too, and so take memory. */
@@ -91,11 +91,11 @@ export function readBodies (
   }
 }
 
-function takeBodies (bytes: Uint8Array, parts: readonly Part[], { bodies }: RowBodies): void {
+function takeBodies (read: Uint8Array, parts: readonly Part[], { bodies }: RowBodies): void {
   let packStart = -1
   let unpacked: Uint8Array[] = []
-  for (const { index, start, end, packed } of parts) {
-    let body: Uint8Array | undefined = bytes.subarray(start, end)
+  for (const { index, start, bytes, packed } of parts) {
+    let body: Uint8Array | undefined = read.subarray(start, start + bytes)
     if (packed !== undefined) {
       if (start !== packStart) unpacked = unpack(body, packed.codec, packed.bodyBytes)
       packStart = start
@@ -107,40 +107,38 @@ function takeBodies (bytes: Uint8Array, parts: readonly Part[], { bodies }: RowB
 }
 
 /** Returns the range that must be read for a row's body. */
-export function placeToRead (table: Rows, row: number, index = 0): Place {
+export function placeToRead (table: Rows, row: number, index = 0): Part {
   const { segment, position, bytes } = table.place(row)
   const column = table.optional.has(row) ? table.optional.number(row, 'pack') : 0
-  if (column === 0) return { segment, position, bytes, index, packed: undefined }
+  if (column === 0) return { segment, position, bytes, index, start: 0, packed: undefined }
   const packed = { ...shareOf(column), bodyBytes: table.bodyBytes(row) }
-  return { segment, position: position - packed.index * bytes, bytes: packed.count * bytes, index, packed }
+  return { segment, position: position - packed.index * bytes, bytes: packed.count * bytes, index, start: 0, packed }
 }
 
 function piecesOf (rows: readonly number[], { rows: table }: PendingStore): { files: FilePieces[], gapsBytes: number } {
-  const places = rows.map((row, index) => placeToRead(table, row, index))
-  places.sort((a, b) => a.segment - b.segment || a.position - b.position)
+  const parts = rows.map((row, index) => placeToRead(table, row, index))
+  parts.sort((a, b) => a.segment - b.segment || a.position - b.position)
   const files: FilePieces[] = []
   let gapsBytes = 0
   let packsBytes = 0
-  for (const { segment, position, bytes, index, packed } of places) {
+  for (const part of parts) {
+    const { segment, position, bytes, packed } = part
     let file = files.at(-1)
     if (file?.segment !== segment) files.push(file = { segment, pieces: [], parts: [], bytes: 0 })
     const last = file.pieces.at(-1)
     const gap = last === undefined ? Infinity : position - last.position - last.bytes
     // A negative gap means the same pack as before, which ends the last piece.
-    if (packed !== undefined && gap < 0) {
-      file.parts.push({ index, start: file.bytes - bytes, end: file.bytes, packed })
-      continue
-    }
-    if (gap <= Math.min(gapBytesMax, gapsBytesMax - gapsBytes) && last!.bytes + gap + bytes <= pieceBytesMax) {
-      gapsBytes += gap
-      last!.bytes += gap + bytes
-      file.bytes += gap + bytes
-    } else {
-      file.pieces.push({ position, bytes })
+    if (packed === undefined || gap >= 0) {
+      if (gap <= Math.min(gapBytesMax, gapsBytesMax - gapsBytes) && last!.bytes + gap + bytes <= pieceBytesMax) {
+        gapsBytes += gap
+        last!.bytes += gap + bytes
+        file.bytes += gap
+      } else file.pieces.push({ position, bytes })
       file.bytes += bytes
+      if (packed !== undefined) packsBytes += bytes
     }
-    if (packed !== undefined) packsBytes += bytes
-    file.parts.push({ index, start: file.bytes - bytes, end: file.bytes, packed })
+    part.start = file.bytes - bytes
+    file.parts.push(part)
   }
   return { files, gapsBytes: gapsBytes + packsBytes }
 }
