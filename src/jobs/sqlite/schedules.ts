@@ -4,7 +4,7 @@
 import { bufferOf } from '../../base/buffers.ts'
 import { aheadMsMax, type Position, Timetable } from '../../base/timing/timetable.ts'
 import { ruleOf, schedulesMax, timingOfRule } from '../../base/timing/timing.ts'
-import { type SQLiteFile } from './file.ts'
+import type { SQLiteFile } from './file.ts'
 import type { SQLiteJobs } from './jobs.ts'
 import type { SQLiteNodes } from './nodes.ts'
 import type { NewSchedule, SeenSchedule } from '../storage-features.ts'
