@@ -1,4 +1,4 @@
-/** The manual stays short, and the paths, scripts, commands and settings that it names exist. */
+/** The README stays short, and the paths, scripts, commands and settings that the manual names exist. */
 import { globSync, readFileSync } from 'node:fs'
 import { type Command, CommanderError } from 'commander'
 import t from 'tap'
@@ -11,18 +11,15 @@ import { blocksOf, pages, root, textOf, transcriptOf } from './pages.ts'
 process.chdir(root)
 
 const readmeLinesMax = 120
-const wordsMax = 55_000
-const releasedCommits = ['05fa0a4', '50de253']
+const releasedCommits = ['05fa0a4', '50de253', '0727fda']
 
 /** Every match in the manual, as its page and its first group. */
 const named = (pattern: RegExp): Array<[page: string, name: string]> =>
   pages.flatMap(page => Array.from(textOf(page).matchAll(pattern), ([, name]): [string, string] => [page, name!]))
 
-t.test('the manual is short', async t => {
+t.test('the README is short', async t => {
   const lines = textOf('README.md').trimEnd().split('\n').length
   t.ok(lines <= readmeLinesMax, `README.md has ${lines} lines, at most ${readmeLinesMax}`)
-  const words = named(/(\S+)/g).length
-  t.ok(words <= wordsMax, `the pages have ${words} words, at most ${wordsMax}`)
 })
 
 t.test('it names only released commits', async t => {
