@@ -18,7 +18,7 @@ export const protocolRange = { min: 1, max: 1 } as const
 export const levelFeature = 'ringmq.version'
 
 /** The feature levels that this program supports, both inclusive. */
-export const featureRange = { min: 1, max: 13 } as const
+export const featureRange = { min: 1, max: 14 } as const
 
 /**
  * From this level on, topics can have `ringmq.dedup`. Earlier versions cannot read what the replicas of such topics
@@ -74,6 +74,12 @@ export function schedulesLevelProblem (features: string, featureLevel: number): 
   return `${features} need feature level ${schedulesLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
 }
 
+/**
+ * From this level on, the offsets that clients are told exclude hidden batches, and fetches return no fillers. An
+ * earlier version could find a consumer out of range that waits before hidden batches which retention has removed.
+ */
+export const visibleOffsetsLevel = 14
+
 /** The level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -93,5 +99,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
   11: 'journals, through which partitions share their syncs',
   12: 'the console, the HTTP API and silences of alerts',
   13: 'schedules; conditions, priorities and compression of delayed messages; results, stored errors, flows, keys ' +
-    'and limits of jobs; the release of ordered slots'
+    'and limits of jobs; the release of ordered slots',
+  14: 'end offsets that follow the last message'
 }
