@@ -16,6 +16,7 @@ import type { Actor } from '../runtime/actor.ts'
 import { Unstartable } from '../runtime/cell.ts'
 import { controllerId, groupsId, peersId } from './actor-specs.ts'
 import { openMetadata } from './metadata-opening.ts'
+import { groupConfig } from './partition-config.ts'
 import { partitionPlacer } from './partition-placer.ts'
 import type { ReactorLogs } from './reactor-logs.ts'
 import type { ReactorParts } from './reactor-parts.ts'
@@ -43,6 +44,7 @@ export async function openVotes ({ context, ports }: ReactorParts): Promise<Acto
 
 export function openGroups ({ context, ports, logger }: ReactorParts): GroupsInMemory {
   return new GroupsInMemory({
+    config: groupConfig(context.init.config),
     controller: controllerId(context.threads),
     random: ports.random,
     wallMs: () => ports.clock.wallMs(),

@@ -10,10 +10,12 @@ import { TransactionCoordinator, type TransactionCounts } from '../actors/transa
 import type { TransactionEntry } from '../actors/transactions/transaction-entry.ts'
 import { TransactionTable } from '../actors/transactions/transaction-table.ts'
 import type { Clock } from '../base/clock.ts'
+import type { BrokerConfig } from '../base/config/config.ts'
 import type { ActorId } from '../base/domain/ids.ts'
 import { groupsTopic, transactionsTopic } from '../base/domain/internal-topics.ts'
 import type { RandomSource } from '../base/prng.ts'
 import { LogEntries } from '../replica/log-entries.ts'
+import { groupConfig } from './partition-config.ts'
 
 /** The state that is derived from the log of a coordinator's partition. */
 export type CoordinatedEntries = LogEntries<GroupEntry, GroupTable> | LogEntries<TransactionEntry, TransactionTable>
@@ -37,6 +39,7 @@ export function coordinatedEntries (holds: string | undefined): CoordinatedEntri
 }
 
 export interface ShardParts {
+  readonly config: BrokerConfig
   readonly random: RandomSource
   readonly clock: Clock
   /** The network actor of this thread. */
@@ -46,7 +49,7 @@ export interface ShardParts {
 export function openShard (
   entries: CoordinatedEntries,
   options: Omit<CoordinatorShardOptions<never, never, never>, 'entries' | 'coordinate' | 'takes' | 'needsNoLog'>,
-  { random, clock, network }: ShardParts
+  { config, random, clock, network }: ShardParts
 ): Shard {
   const { controller, partition, replica, topicId } = options
   const wallMs = (): number => clock.wallMs()
@@ -59,7 +62,7 @@ export function openShard (
         random,
         wallMs,
         inheritedAtMs,
-        config: { bytesMax: partitionBytesMax },
+        config: { ...groupConfig(config), bytesMax: partitionBytesMax },
         place: { topicId, partition, network },
         table: host.machine,
         decisions: host
@@ -76,6 +79,7 @@ export function openShard (
       controller,
       network,
       term: replica.term,
+      config: { timeoutMsMax: config.transactionTimeoutMsMax },
       wallMs,
       inheritedAtMs,
       table: host.machine,

@@ -43,6 +43,9 @@ const others: ReadonlyArray<[name: string, type: ValueType, setting: keyof Broke
     'replicaLagMsMax',
     'A follower that has been behind for this long is not in sync.'
   ],
+  ['transaction.max.timeout.ms', 'int', 'transactionTimeoutMsMax', 'The longest timeout of a transaction.'],
+  ['group.min.session.timeout.ms', 'int', 'groupSessionMsMin', 'The shortest session timeout of a consumer.'],
+  ['group.max.session.timeout.ms', 'int', 'groupSessionMsMax', 'The longest session timeout of a consumer.'],
   ['log.dirs', 'list', 'dataDir', 'The folder of all data.']
 ]
 

@@ -2,6 +2,7 @@
 import type { BrokerConfig } from '../base/config/config.ts'
 import { heldBy, isInternal, jobsTopic } from '../base/domain/internal-topics.ts'
 import { dedupMessagesMax, hasCleanupPolicy, topicSetting } from '../base/config/topic-config.ts'
+import type { GroupConfig } from '../actors/groups/group-config.ts'
 import type { CompactionConfig, PartitionConfig } from '../actors/partition/messages.ts'
 import type { LogConfig } from '../log/log.ts'
 import { Codec } from '../record/compression.ts'
@@ -107,6 +108,16 @@ export function partitionConfig (config: BrokerConfig, topic: TopicConfig): Part
     halfTimeoutMs: number(config, topic, 'ringmq.half.timeout.ms'),
     halfCheckMs: number(config, topic, 'ringmq.half.check.interval.ms'),
     halfChecksMax: number(config, topic, 'ringmq.half.check.max'),
+    transactionTimeoutMsMax: config.transactionTimeoutMsMax,
     dedup: dedupConfig(config, topic)
+  }
+}
+
+/** Returns the limits of groups that the broker's settings determine. */
+export function groupConfig (config: BrokerConfig): Partial<GroupConfig> {
+  return {
+    sessionTimeoutMinMs: config.groupSessionMsMin,
+    sessionTimeoutMaxMs: config.groupSessionMsMax,
+    transactionTimeoutMsMax: config.transactionTimeoutMsMax
   }
 }

@@ -299,7 +299,7 @@ export class PartitionFactory {
       ? this.#coordinators.openShard(
         derived,
         { ...common, configOf, restartedAtMs },
-        { ...this.#options, network: networkId(context.thread) }
+        { ...this.#options, config: context.init.config, network: networkId(context.thread) }
       )
       : new Partition({
         ...common,

@@ -67,3 +67,23 @@ t.test('the first offsets that are ever committed may be those of a transaction'
   await producer.disconnect()
   await admin.disconnect()
 })
+
+t.test("the broker's settings limit the timeouts of transactions and sessions", async t => {
+  const initialize = async (kafka: Kafka, transactionTimeout: number): Promise<void> => {
+    const producer = kafka.producer({ transactionalId: 'sink', transactionTimeout })
+    await producer.connect()
+    await producer.transaction().finally(() => producer.disconnect())
+  }
+  const hourMs = 3_600_000
+  const usual = clientOf(await openBroker(t))
+  await t.resolves(initialize(usual, hourMs), "Flink's default")
+  await t.rejects(initialize(usual, hourMs + 1), /timeout is larger than the maximum/)
+
+  const raised = clientOf(await openBroker(t, { transactionTimeoutMsMax: 2 * hourMs, groupSessionMsMax: hourMs }))
+  await t.resolves(initialize(raised, 2 * hourMs))
+  const consumer = raised.consumer({ groupId: 'g', sessionTimeout: hourMs, maxWaitTimeInMs: 50 })
+  await consumer.subscribe({ topic: 'in' })
+  await consumer.run({ eachMessage: async () => {} })
+  t.match(await consumer.describeGroup(), { state: 'Stable' })
+  await consumer.disconnect()
+})

@@ -163,11 +163,11 @@ t.test('an ordered topic with one dominant message group', async t => {
 })
 
 t.test('a half message in doubt, and a hanging transaction', async t => {
-  const [{ openMsMax }, { checkMs }] = [hangingPace, retentionPace]
-  hangingPace.openMsMax = 0
+  const [{ graceMs }, { checkMs }] = [hangingPace, retentionPace]
+  hangingPace.graceMs = -Infinity
   retentionPace.checkMs = 100
   t.teardown(() => {
-    hangingPace.openMsMax = openMsMax
+    hangingPace.graceMs = graceMs
     retentionPace.checkMs = checkMs
   })
   const { receiver, broker, sdk, client } = await open(t, { clock: 'manual' })

@@ -50,6 +50,8 @@ export interface GroupConfig {
    */
   readonly emptyRetentionMs: number
   readonly offsetsRetentionMs: number
+  /** The longest timeout that coordinators allow a transaction, `transaction.max_timeout_ms`. */
+  readonly transactionTimeoutMsMax: number
 }
 
 /**
@@ -73,5 +75,6 @@ export const groupConfigDefaults: GroupConfig = {
   committedPartitionsMax: 1_000_000,
   waitingMax: 10_000,
   emptyRetentionMs: 10 * 60_000,
-  offsetsRetentionMs: 7 * 24 * 60 * 60_000
+  offsetsRetentionMs: 7 * 24 * 60 * 60_000,
+  transactionTimeoutMsMax: 60 * 60_000
 }

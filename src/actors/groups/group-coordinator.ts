@@ -524,7 +524,7 @@ export class GroupCoordinator implements Actor<GroupMessage> {
     }
     const isAll = entries.length < expiredMax
     if (isAll) {
-      this.#transactions.checkHanging(out, now)
+      this.#transactions.checkHanging(this.#config.transactionTimeoutMsMax, out, now)
       this.#checkTopics(out)
       const ids = this.#offsetExpiry.candidates(this.#retainedSince(now))
       if (ids.size > 0) {

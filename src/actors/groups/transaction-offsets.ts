@@ -74,8 +74,8 @@ export class TransactionOffsets {
   readonly #options: TransactionOffsetsOptions
   /** The waiting commits, by the correlation id of their `join-transaction` request. */
   readonly #inFlight = new Map<number, TransactionOffsetCommit>()
-  /** The newest connection of each producer, as the time when it was opened. */
-  readonly #connections = new Map<number, number>()
+  /** The newest connection of each producer in its newest epoch, as the time when it was opened. */
+  readonly #connections = new Map<number, { readonly epoch: number, readonly connection: number }>()
   readonly #outcomes: Outcomes | undefined
 
   constructor (options: TransactionOffsetsOptions) {
@@ -141,12 +141,14 @@ export class TransactionOffsets {
   }
 
   /** @returns false if the producer has a newer connection, or may have had one to an earlier coordinator */
-  #acceptConnection ({ producerId, connection, adds }: TransactionOffsetCommit): boolean {
+  #acceptConnection ({ producerId, epoch, connection, adds }: TransactionOffsetCommit): boolean {
     // If the request has `adds`, the producer gets a new epoch with each transaction. That fences its late requests, so
     // a connection from before this coordinator took over is acceptable.
-    if (connection < (this.#connections.get(producerId) ?? (adds ? 0 : this.#options.inheritedAtMs))) return false
+    const seen = this.#connections.get(producerId) ?? { epoch, connection: adds ? 0 : this.#options.inheritedAtMs }
+    // A new epoch may belong to another instance of the producer, whose connection can have any age.
+    if (epoch <= seen.epoch && connection < seen.connection) return false
     this.#connections.delete(producerId)
-    this.#connections.set(producerId, connection)
+    this.#connections.set(producerId, { epoch, connection })
     if (this.#connections.size > connectionsMax) this.#connections.delete(this.#connections.keys().next().value!)
     return true
   }
@@ -183,9 +185,9 @@ export class TransactionOffsets {
    * Looks for hanging transactions, which their coordinator has forgotten or whose marker this partition has missed.
    * Call it periodically.
    */
-  checkHanging (out: Outbox, now: number): void {
+  checkHanging (timeoutMsMax: number, out: Outbox, now: number): void {
     const { table: { staged }, wallMs } = this.#options
-    for (const producerId of staged.openSince(wallMs(now) - hangingPace.openMsMax)) {
+    for (const producerId of staged.openSince(wallMs(now) - timeoutMsMax - hangingPace.graceMs)) {
       this.#outcomes?.search(producerId, staged, out)
     }
   }

@@ -20,8 +20,8 @@ import type { OutcomeKnown } from '../transactions/messages.ts'
 const searchesMax = 100
 const replyTimeoutMs = 5000
 
-/** A transaction open for this long is hanging, because no coordinator allows more than 15 minutes. */
-export const hangingPace = { openMsMax: 16 * 60_000 } // shorter in simulations
+/** A transaction is hanging once it has been open for `graceMs` longer than `transaction.max_timeout_ms`. */
+export const hangingPace = { graceMs: 60_000 } // shorter in tests
 
 /** The participant's open transactions. */
 export interface OpenTransactions {

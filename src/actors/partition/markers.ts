@@ -159,9 +159,9 @@ export class Markers {
   }
 
   /** Leader only: looks for hanging transactions. Call it periodically. */
-  checkHanging (out: Outbox, now: number): void {
+  checkHanging (timeoutMsMax: number, out: Outbox, now: number): void {
     const { transactions } = this.#state
-    const hanging = transactions?.hanging(now, hangingPace.openMsMax) ?? []
+    const hanging = transactions?.hanging(now, timeoutMsMax + hangingPace.graceMs) ?? []
     this.#hangingCount = hanging.length
     // Transactions that began under an earlier leader are checked without waiting for the time limit. Their age is
     // unknown, and counting it from each leader change could put off the check forever.

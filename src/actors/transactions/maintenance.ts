@@ -16,6 +16,8 @@ import type { TransactionRow, TransactionTable } from './transaction-table.ts'
  */
 const endedAfterMs = 1000
 const expiryCheckMs = 60_000
+/** How long an id must have been idle before a full table evicts it for a new one. */
+const evictableAfterMs = 15 * 60_000
 /**
  * New transactional ids are accepted only while the table is below this fraction of its byte limit. The rest is
  * reserved for the partition lists of transactions, so that unused ids cannot keep transactions from beginning.
@@ -74,14 +76,14 @@ export class Maintenance {
    * Ensures capacity for a new id, by evicting the oldest idle one if necessary. Returns false if none can be evicted.
    */
   ensureCapacity (out: Outbox, now: number): boolean {
-    const { config: { bytesMax, idsMax, timeoutMsMax }, table } = this.#options
+    const { config: { bytesMax, idsMax }, table } = this.#options
     if (table.rows.size + this.idsComing - this.#leaving < idsMax && table.bytes < idsShare * bytesMax) return true
     const oldest = this.#idle().reduce<TransactionRow | undefined>(
       (oldest, row) => oldest === undefined || row.at < oldest.at ? row : oldest,
       undefined
     )
     // A recently active producer will return, and losing its id would be fatal for it.
-    if (oldest === undefined || this.#options.wallMs(now) - oldest.at <= timeoutMsMax) return false
+    if (oldest === undefined || this.#options.wallMs(now) - oldest.at <= evictableAfterMs) return false
     this.#remove(oldest, out, now)
     return true
   }

@@ -2,7 +2,7 @@
 import { epochMax } from './identities.ts'
 
 export interface TransactionConfig {
-  /** The maximum transaction timeout that a producer may request. */
+  /** The maximum transaction timeout that a producer may request, `transaction.max_timeout_ms`. */
   readonly timeoutMsMax: number
   /** A transactional id that is unused for this long is removed. */
   readonly expirationMs: number
@@ -22,7 +22,7 @@ export interface TransactionConfig {
 }
 
 export const transactionConfigDefaults: TransactionConfig = {
-  timeoutMsMax: 15 * 60_000,
+  timeoutMsMax: 60 * 60_000,
   expirationMs: 7 * 24 * 60 * 60_000,
   idsMax: 20_000,
   idLengthMax: 1024,

@@ -19,12 +19,12 @@ import { BusyKeys } from '../../replica/busy-keys.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import { type Outbox, type Reply, undeliverable } from '../../runtime/actor.ts'
 import { Deadline, Deadlines } from '../../runtime/deadlines.ts'
+import { ConnectionFence, type ProducerRequest } from './connection-fence.ts'
 import { describe, list, outcomeOf } from './descriptions.ts'
 import { type EndingLimits, endingLimits, Endings } from './endings.ts'
 import { type Requester, end, initialize, isSame, type Owners, ownershipOf, type Succession } from './identities.ts'
 import type {
   EndTransaction,
-  InitProducer,
   JoinTransaction,
   ProducerReady,
   TransactionDecided,
@@ -87,8 +87,6 @@ export interface TransactionCounts {
   readonly aborted: number
 }
 
-type ProducerRequest = InitProducer | JoinTransaction | EndTransaction
-
 interface HeldRequest<Request extends ProducerRequest = ProducerRequest> {
   readonly request: Request
   /** The time until which the request may wait. */
@@ -126,8 +124,7 @@ export class TransactionCoordinator {
   readonly #joining = new Map<string, Joining>()
   /** The timeouts of the open transactions. */
   readonly #timeouts = new Map<string, { number: number, readonly deadline: Deadline<Outbox> }>()
-  /** The newest connection on which each producer has sent a request. */
-  readonly #connections = new Map<string, number>()
+  readonly #fence: ConnectionFence
   #endedCounts = { committed: 0, aborted: 0 }
   /** The number of joining partitions, across all ids, whose entries are not yet applied to the table. */
   #joiningCount = 0
@@ -140,6 +137,7 @@ export class TransactionCoordinator {
     this.#table = table
     this.#config = { ...transactionConfigDefaults, ...options.config }
     this.#busy = new BusyKeys(decisions, this.#config.waitingMax)
+    this.#fence = new ConnectionFence(options.inheritedAtMs ?? 0)
     this.#producerIds = new NewProducerIds(controller)
     this.#endings = new Endings({
       network,
@@ -361,8 +359,7 @@ export class TransactionCoordinator {
     if (ownership === 'unknown' || (ownership === 'new' && request.kind !== 'init-producer')) {
       return this.#rejectConfirmed(request, ErrorCode.INVALID_PRODUCER_ID_MAPPING, out)
     }
-    if (this.#mayBeLate(request, row)) return reject(request, ErrorCode.NETWORK_EXCEPTION, out)
-    if (row !== undefined) this.#recordConnection(request)
+    if (row !== undefined && !this.#fence.admit(request, row)) return reject(request, ErrorCode.NETWORK_EXCEPTION, out)
     switch (request.kind) {
       case 'init-producer':
         this.#initialize(held, ownership, row, out, now)
@@ -376,21 +373,6 @@ export class TransactionCoordinator {
       default:
         unreachable(request)
     }
-  }
-
-  /**
-   * Returns whether the request may be a delayed one from a connection that the producer has abandoned. Unless the
-   * epoch changes with each transaction, only the age of its connection distinguishes it from a new request. Until this
-   * coordinator has heard from the producer, it distrusts every connection that was opened before `inheritedAtMs`.
-   */
-  #mayBeLate (request: ProducerRequest, row: TransactionRow | undefined): boolean {
-    const isFencedByEpoch = row === undefined || (request.kind === 'end-transaction' && request.raisesEpoch)
-    const oldest = this.#connections.get(request.transactionalId) ?? (isFencedByEpoch ? 0 : this.#options.inheritedAtMs)
-    return request.connection !== 0 && request.connection < (oldest ?? 0)
-  }
-
-  #recordConnection ({ transactionalId, connection }: ProducerRequest): void {
-    if (connection !== 0) this.#connections.set(transactionalId, connection)
   }
 
   /**
@@ -435,7 +417,7 @@ export class TransactionCoordinator {
       [{ kind: 'producer', id, ...identity, previous, timeoutMs, at: this.#options.wallMs(now) }],
       (committed, out) => {
         if (row === undefined) this.#maintenance.idsComing--
-        this.#recordConnection(request)
+        this.#fence.beginEpoch(request)
         tellDecided(request, identified(request, identity), committed, out)
       },
       out,
@@ -526,7 +508,10 @@ export class TransactionCoordinator {
     this.#decideEnd(
       row,
       { ...succession, next, isCommit, cause: 'asked' },
-      (committed, out) => tellDecided(request, identified(request, next), committed, out),
+      (committed, out) => {
+        if (raisesEpoch) this.#fence.beginEpoch(request)
+        tellDecided(request, identified(request, next), committed, out)
+      },
       out,
       now
     )
@@ -586,7 +571,7 @@ export class TransactionCoordinator {
   #followTransaction (id: string, now: number, usedMs = 0): void {
     const row = this.#table.rows.get(id)
     const known = this.#timeouts.get(id)
-    if (row === undefined) this.#connections.delete(id)
+    if (row === undefined) this.#fence.forget(id)
     if (row?.phase === 'open') {
       if (known?.number === row.number) return
       const timeout = known ??

@@ -3,6 +3,7 @@
  * description. Precedence: flag, environment, file, default.
  */
 import { type ConfigFile, readConfigFile } from './config-file.ts'
+import { coordinatorProblems, coordinatorSettings } from './coordinator-settings.ts'
 import { listenersOf } from './listeners.ts'
 import { monitorProblems, monitorSettings } from './monitor-settings.ts'
 import { missingSecuritySettings, securitySettings } from './security-settings.ts'
@@ -113,6 +114,7 @@ export const settings = {
     integer(1, 10_000),
     'Default number of partitions of a new topic'
   ),
+  ...coordinatorSettings,
 
   logFlush: setting(
     'log.flush',
@@ -555,7 +557,9 @@ function check (given: ReadonlyMap<string, Given>, problems: string[]): BrokerCo
     )
   }
   if (config.discoveryType !== undefined && config.discoveryEndpoints !== undefined) checkDiscovery(config, problems)
-  if (problems.length === 0) problems.push(...missingSecuritySettings(config), ...monitorProblems(config))
+  if (problems.length === 0) {
+    problems.push(...missingSecuritySettings(config), ...monitorProblems(config), ...coordinatorProblems(config))
+  }
   if (problems.length > 0) throw new ConfigError(problems)
   const hasJobsListener = listenersOf({ ...config, jobsPort: 0 }).some(({ protocol }) => protocol === 'jobs')
   return !given.has('jobsPort') && (config.securityMode === 'on' || hasJobsListener)

@@ -36,7 +36,7 @@ export interface TransactionIdOptions {
   readonly transactionalId?: string | undefined
   /**
    * The time limit for a transaction; 60 s by default. After that it is aborted, even if its callback is still running.
-   * Brokers allow up to 15 minutes by default.
+   * Brokers allow up to an hour by default.
    */
   readonly timeout?: Duration | undefined
 }
@@ -99,7 +99,7 @@ const optionNames = [
 const idBytesMax = 1024
 const defaultTransactionMs = 60_000
 const allowedTimeout = "milliseconds, or a text such as '500ms', '90s' or '15m'; " +
-  "from 1 ms to the brokers' limit, which is 15 minutes by default"
+  "from 1 ms to the brokers' limit, which is an hour by default"
 const timerMsMax = 2 ** 31 - 1
 const lingerMsMax = 60_000
 /** Larger batches are not faster. */

@@ -220,7 +220,7 @@ export class TransactionSession {
     if (code === 'INVALID_TRANSACTION_TIMEOUT') {
       return new RingMQError(
         code,
-        `timeout: the brokers allow no transactions of ${transactionMs} ms; their limit is 15 minutes by default`,
+        `timeout: the brokers allow no transactions of ${transactionMs} ms; their limit is transaction.max_timeout_ms`,
         { cause: error }
       )
     }

@@ -6,7 +6,6 @@ import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { TopicId } from '../../../src/base/domain/ids.ts'
 import type { Joined } from '../../../src/actors/groups/messages.ts'
-import { hangingPace } from '../../../src/actors/participants/outcomes.ts'
 import type { OutcomeKnown } from '../../../src/actors/transactions/messages.ts'
 import { transactionsTopic } from '../../../src/base/domain/internal-topics.ts'
 import { GroupKit, place } from './group-kit.ts'
@@ -29,6 +28,7 @@ const topic = 't' as TopicId
 
 interface Part {
   producerId?: number
+  epoch?: number
   offset?: number
   partition?: number
   generation?: number
@@ -43,6 +43,7 @@ function send (
   kit: GroupKit,
   {
     producerId = 7,
+    epoch = 2,
     offset = 9,
     partition = 0,
     generation = -1,
@@ -60,7 +61,7 @@ function send (
     instanceId,
     transactionalId: `of ${producerId}`,
     producerId,
-    epoch: 2,
+    epoch,
     connection,
     adds,
     topics: [{ id: topic, partitions: [{ partition, offset, leaderEpoch: 1, metadata: null }] }]
@@ -227,6 +228,15 @@ t.test('121: a commit that comes over an older connection is of an earlier trans
   t.end()
 })
 
+t.test('a new epoch may commit offsets over an older connection', t => {
+  const kit = new LogKit()
+  t.equal(commit(kit, { connection: 6 }, 2), NONE)
+  mark(kit, true, 2)
+  t.equal(commit(kit, { epoch: 5, connection: 3 }, 3), NONE)
+  t.equal(commit(kit, { epoch: 5, connection: 2 }, 3), NETWORK_EXCEPTION)
+  t.end()
+})
+
 t.test('95: whoever asks for offsets that are pending waits for the marker', t => {
   const kit = new LogKit()
   kit.commit({ offset: 5 })
@@ -321,9 +331,9 @@ t.test('101: the coordinator changes at any step', t => {
 
 t.test('16: a transaction whose marker does not come is looked for, and ends as its coordinator says', t => {
   const check = (reply: Partial<OutcomeKnown>): string[] => {
-    const kit = new LogKit({ emptyRetentionMs: 1e9, offsetsRetentionMs: 1e9 })
+    const kit = new LogKit({ emptyRetentionMs: 1e9, offsetsRetentionMs: 1e9, transactionTimeoutMsMax: 7_200_000 })
     commit(kit, {}, 5)
-    kit.advance(hangingPace.openMsMax - 60_000)
+    kit.advance(7_200_000)
     t.equal(kit.searches.length, 0)
     kit.advance(120_000)
     t.equal(kit.searches.length, transactionsTopic.partitions)

@@ -83,7 +83,8 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
       pendingRowsMax: 0,
       halfTimeoutMs: 0,
       halfCheckMs: 0,
-      halfChecksMax: 0
+      halfChecksMax: 0,
+      transactionTimeoutMsMax: 900_000
     }
     return new Partition({
       topicId: 't' as TopicId,

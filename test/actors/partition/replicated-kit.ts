@@ -108,6 +108,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           halfTimeoutMs: 1000,
           halfCheckMs: 1000,
           halfChecksMax: 2,
+          transactionTimeoutMsMax: 900_000,
           delaysByHeaders: options.delays === true,
           dedup: options.dedup,
           waitingCodec: partitionConfig(brokerConfig(), more).waitingCodec,

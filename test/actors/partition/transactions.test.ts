@@ -288,10 +288,11 @@ t.test('a new leader that knows nothing else of the producer asks which transact
 })
 
 t.test('a transaction that hangs ends as its coordinator says; if all are certain that they do not know it, it is aborted', async t => {
-  const { openMsMax } = hangingPace
-  hangingPace.openMsMax = 60_000
+  const { graceMs } = hangingPace
+  // The kit allows transactions of 15 minutes, so they hang after one.
+  hangingPace.graceMs = -14 * 60_000
   t.teardown(() => {
-    hangingPace.openMsMax = openMsMax
+    hangingPace.graceMs = graceMs
   })
   const { cluster, leader } = await setUp()
   for (const producerId of [7, 8, 9]) await cluster.begin(leader, 4, { producerId })

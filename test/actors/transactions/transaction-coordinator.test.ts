@@ -299,10 +299,10 @@ t.test('an id that nobody has, and another producer id', t => {
 
 t.test('requests that make no sense', t => {
   const kit = new TransactionKit()
-  for (const timeoutMs of [0, -1, 15 * 60_000 + 1, NaN]) {
+  for (const timeoutMs of [0, -1, 60 * 60_000 + 1, NaN]) {
     t.same(kit.init({ timeoutMs }), rejected(INVALID_TRANSACTION_TIMEOUT))
   }
-  t.same(kit.init({ timeoutMs: 15 * 60_000 }).errorCode, NONE)
+  t.same(kit.init({ timeoutMs: 60 * 60_000 }).errorCode, NONE)
   for (const transactionalId of ['', 'x'.repeat(1025)]) t.same(kit.init({ transactionalId }), rejected(INVALID_REQUEST))
   t.end()
 })
@@ -325,11 +325,40 @@ t.test('late requests of an older connection touch nothing', t => {
   t.end()
 })
 
-t.test('a request for an identity that comes late to a new id', t => {
+t.test('an idle id passes between the producers of a pool, whatever the age of their connections', t => {
   const kit = new TransactionKit()
-  const producer = kit.init({ connection: 6 })
-  t.same(kit.init({ connection: 5 }), rejected(NETWORK_EXCEPTION))
-  t.equal(kit.join(producer, { connection: 6 }), NONE)
+  let last = kit.init({ connection: 9 })
+  for (const connection of [5, 8, 3]) {
+    const producer = kit.init({ connection })
+    t.same(producer, told(next(last)))
+    t.equal(kit.join(producer, { connection }), NONE)
+    t.same(kit.end(last, { connection: 9 }), rejected(PRODUCER_FENCED), 'the epoch fences the last owner')
+    t.same(kit.init({ connection: 1 }), rejected(NETWORK_EXCEPTION), 'the id is not idle')
+    t.same(kit.end(producer, { connection }), told(producer))
+    last = producer
+  }
+  t.end()
+})
+
+t.test('another producer commits the transaction, and its writer repeats the commit', t => {
+  for (const committer of [2, 8]) {
+    const kit = new TransactionKit()
+    const producer = kit.init({ connection: 5 })
+    kit.join(producer, { connection: 5 })
+    t.same(kit.end(producer, { connection: committer }), told(producer))
+    t.same(kit.end(producer, { connection: 5 }), told(producer))
+    t.equal(kit.state(), 'CompleteCommit')
+    t.equal(kit.join(producer, { connection: 4 }), NETWORK_EXCEPTION, 'older connections stay fenced')
+  }
+  t.end()
+})
+
+t.test('the delayed copy of a rejected commit does not end the first transaction', t => {
+  const kit = new TransactionKit()
+  const producer = kit.init({ connection: 5 })
+  t.same(kit.end(producer, { connection: 6 }), rejected(INVALID_TXN_STATE))
+  kit.join(producer, { connection: 6 })
+  t.same(kit.end(producer, { connection: 5 }), rejected(NETWORK_EXCEPTION))
   t.end()
 })
 

@@ -367,12 +367,12 @@ t.test('brokers bound how long a transaction may take', async t => {
   const { client, producer } = await open(t, { timeout: '1d' })
   await t.rejects(producer.transaction(send('orders', 'a')), {
     code: 'INVALID_TRANSACTION_TIMEOUT',
-    message: 'timeout: the brokers allow no transactions of 86400000 ms; their limit is 15 minutes by default'
+    message: 'timeout: the brokers allow no transactions of 86400000 ms; their limit is transaction.max_timeout_ms'
   })
   for (const timeout of [0, 2 ** 31]) {
     t.throws(() => client.producer({ timeout }), {
       code: 'INVALID_ARGUMENT',
-      message: /'15m'; from 1 ms to the brokers' limit, which is 15 minutes by default$/
+      message: /'15m'; from 1 ms to the brokers' limit, which is an hour by default$/
     })
   }
 })
