@@ -16,6 +16,7 @@ import type { OnExpired } from './retention.ts'
 import type { Cleaner, RoundOutcome } from './round.ts'
 import { type Scan, scanFile } from './scan.ts'
 import { openSegment, syncSegments } from './segment-files.ts'
+import { Visibility } from './visibility.ts'
 
 export interface LogOptions {
   /** The log's folder, which is created if it is missing. */
@@ -51,7 +52,7 @@ export async function openFiles (
   const boot = bootHash(options.bootId)
   const damage = await options.journals?.replay(directory)
   if (damage !== undefined) return { damage }
-  await finishRestart(disk, directory, boot)
+  await finishRestart(disk, directory, boot, replay)
   const recovered = await recoverLog({
     disk,
     directory,
@@ -65,6 +66,9 @@ export async function openFiles (
   const { checkpoint, segments, logEndOffset } = recovered
   const snapshots = await StateSnapshots.open(disk, directory, logEndOffset)
   const rows = await StateSnapshots.open(disk, directory, logEndOffset, 'rows')
+  if (replay !== undefined) await replayLog(disk, directory, segments, snapshots, replay)
+  const visibility = new Visibility(disk, directory, segments, replay?.openTransactions)
+  await visibility.load(recovered)
   const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0)
   const files = new LogFiles(
     directory,
@@ -75,12 +79,12 @@ export async function openFiles (
     checkpoints,
     snapshots,
     rows,
+    visibility,
     options.keptFrom
   )
   await openSegment(disk, directory, files.writing)
   // Sync the data of the previous run, which may be unsynced under `os` or after a kill between write and sync.
   await syncSegments(disk, directory, segments, checkpoint?.state.durable, logEndOffset)
   if (checkpoint === undefined || (checkpoint.state.ordered && config.flush !== 'always')) await files.saveState()
-  if (replay !== undefined) await replayLog(disk, directory, segments, snapshots, replay)
   return { files, recovered }
 }

@@ -172,6 +172,11 @@ export class Transactions {
     return Math.min(end, this.#transactions[this.#front]?.first ?? Infinity)
   }
 
+  /** Returns the offsets at which the last stable offset can stop once the log is settled up to `end`. */
+  firstOffsets (end: number): number[] {
+    return this.#transactions.filter(({ marker }) => marker >= end).map(({ first }) => first)
+  }
+
   /**
    * See {@link AbortedRanges.touching}. If `ranges` is null, they are in the file beside the segment that holds
    * `start`.
