@@ -31,6 +31,7 @@ import type { Replica } from '../replica/replica.ts'
 import type { LostLeaders } from './log-lines/lost-leaders.ts'
 import type { Effect } from '../base/effect.ts'
 import type { RaftGroupKey, ThreadIndex, TopicId } from '../base/domain/ids.ts'
+import { visibleOffsetsLevel } from '../base/versions.ts'
 import type { Descriptors } from '../disk/descriptors.ts'
 import type { SegmentReader } from '../log/segment-reader.ts'
 import type { AmnesiaNotes } from '../replica/amnesia-notes.ts'
@@ -313,7 +314,7 @@ export class PartitionFactory {
         Jobs,
         jobLimits,
         tubeRights: this.#options.tubeRights,
-        featureLevel: this.#options.featureLevel,
+        featureLevel: () => Math.max(spec.featureLevel, this.#options.featureLevel()),
         move: thread => this.#move(topicId, partition, thread),
         wheel: wheelId(context.threads, context.thread),
         clockJump: now => this.date.unconfirmedJump(now),
@@ -350,7 +351,12 @@ export class PartitionFactory {
   /** Returns the empty state that a log is replayed into: a partition's state, or a coordinator's table. */
   async #derivedOf (spec: PartitionSpec, config?: PartitionConfig): Promise<PartitionState | CoordinatedEntries> {
     const holds = heldBy(spec)
-    if (holds === undefined || holds === jobsTopic.holds) return new PartitionState(config?.dedup)
+    if (holds === undefined || holds === jobsTopic.holds) {
+      const state = new PartitionState(config?.dedup)
+      // This is the state of a new log. The snapshot of an existing one replaces it.
+      if (spec.featureLevel < visibleOffsetsLevel) state.starts.agreement = undefined
+      return state
+    }
     this.#coordinators = await this.#options.coordinators()
     return this.#coordinators.coordinatedEntries(holds) ?? new PartitionState(config?.dedup)
   }

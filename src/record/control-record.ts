@@ -6,7 +6,7 @@
  * |---|---|
  * | 2 | Kafka's LeaderChangeMessage, version 0: a leader's term begins |
  * | 100 | MessagePack {voters, outgoing, learners, generation?}: the Raft group's membership from here on |
- * | 101 | MessagePack {offset}: the records below this offset are deleted |
+ * | 101 | MessagePack {offset, run?}: the records below this offset are deleted, and the run is hidden |
  * | 102 | MessagePack {cleanTo, purgeTo}: how far the replicas compact the log |
  * | 103 | MessagePack {generation}: batches that were routed by an earlier slot table are rejected from here on |
  */
@@ -33,10 +33,21 @@ export interface CompactionEntry {
   readonly purgeTo: number
 }
 
+/** Offsets that hold only hidden batches. `end` is exclusive. */
+export interface HiddenRun {
+  readonly start: number
+  readonly end: number
+}
+
+interface LogStartEntry {
+  readonly offset: number
+  readonly run?: HiddenRun
+}
+
 export type ControlRecord =
   { readonly type: typeof ControlType.leaderChange } |
   GroupConfiguration & { readonly type: typeof ControlType.configuration } |
-  { readonly type: typeof ControlType.logStart, readonly offset: number } |
+  LogStartEntry & { readonly type: typeof ControlType.logStart } |
   CompactionEntry & { readonly type: typeof ControlType.compaction } |
   { readonly type: typeof ControlType.slotFence, readonly generation: number }
 
@@ -72,8 +83,8 @@ export function configurationBatch ({ voters, outgoing, learners, generation }: 
   )
 }
 
-export function logStartBatch (offset: number): Uint8Array {
-  return controlBatch(ControlType.logStart, encode({ offset }))
+export function logStartBatch (offset: number, run?: HiddenRun): Uint8Array {
+  return controlBatch(ControlType.logStart, encode(run === undefined ? { offset } : { offset, run }))
 }
 
 export function compactionBatch ({ cleanTo, purgeTo }: CompactionEntry): Uint8Array {
@@ -100,7 +111,7 @@ export function controlRecordOf (batch: Uint8Array): ControlRecord | undefined {
     case ControlType.configuration:
       return { type, ...decode<GroupConfiguration>(record!.value!) }
     case ControlType.logStart:
-      return { type, offset: decode<{ offset: number }>(record!.value!).offset }
+      return { type, ...decode<LogStartEntry>(record!.value!) }
     case ControlType.compaction:
       return { type, ...decode<CompactionEntry>(record!.value!) }
     case ControlType.slotFence:

@@ -80,6 +80,7 @@ async function openFiles (t: Test, path: 'copy' | 'sendfile', filesMax = 128) {
       visibleOnly: true,
       landmark: undefined,
       aborted: [],
+      continues: false,
       fillerTerm: undefined,
       memory: undefined
     }

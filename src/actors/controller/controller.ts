@@ -296,6 +296,9 @@ export class Controller implements Actor<ControllerMessage> {
       this.#publisher.topic(topic.id, out)
     }
     if (deleted !== undefined) this.#deleted(deleted)
+    if (record.kind === 'feature-finalized') {
+      for (const topic of this.#state.topics.values()) this.#replicas.configured(topic, out)
+    }
     if (brokers === true) this.#brokersChanged(record)
     if (security !== undefined) this.#security.applied(security, out)
   }

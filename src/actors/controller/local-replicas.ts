@@ -161,7 +161,7 @@ export class LocalReplicas {
 
   configured (topic: TopicState, out: Outbox): void {
     for (const { stage, actor } of this.#local.get(topic.id)?.values() ?? []) {
-      if (stage === 'here') out.tell<PartitionConfigured>(actor, { kind: 'partition-configured', config: topic.config })
+      if (stage === 'here') this.#tellConfig(topic, actor, out)
     }
   }
 
@@ -348,9 +348,24 @@ export class LocalReplicas {
   #specOf (topic: TopicState, partition: PartitionIndex): PartitionSpec {
     const { id: topicId, name, config, partitions } = topic
     const assignment = partitions[partition]!
-    const { self, state: { producerIdEndAtDeletion: returningIdEnd } } = this.#options
+    const { self, state: { producerIdEndAtDeletion: returningIdEnd, featureLevel } } = this.#options
     const [initial, voters] = [initialFor(self, assignment), targetOf(assignment)]
-    return { topicId, topic: name, partition, config, initial, voters, returningIdEnd, mayBegin: this.#trusted }
+    return {
+      topicId,
+      topic: name,
+      partition,
+      config,
+      initial,
+      voters,
+      returningIdEnd,
+      featureLevel,
+      mayBegin: this.#trusted
+    }
+  }
+
+  #tellConfig ({ config }: TopicState, actor: ActorId, out: Outbox): void {
+    const { featureLevel } = this.#options.state
+    out.tell<PartitionConfigured>(actor, { kind: 'partition-configured', config, featureLevel })
   }
 
   /**
@@ -358,7 +373,7 @@ export class LocalReplicas {
    * knows that it is the only voter.
    */
   #tellIntent (topic: TopicState, partition: number, actor: ActorId, out: Outbox): void {
-    if (topic.configured) out.tell<PartitionConfigured>(actor, { kind: 'partition-configured', config: topic.config })
+    this.#tellConfig(topic, actor, out)
     if (this.#options.peers.length === 0) return
     const assignment = topic.partitions[partition]!
     const { generation, origin } = assignment

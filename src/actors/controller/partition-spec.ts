@@ -18,6 +18,8 @@ export interface PartitionSpec {
   readonly voters: readonly MemberId[]
   /** Producers with ids below this value may have written to a deleted topic of the same name. */
   readonly returningIdEnd: number
+  /** The cluster's feature level when the partition was placed. */
+  readonly featureLevel: number
   /** Whether a new log may be created. If false and no log exists, the placement fails and is retried. */
   readonly mayBegin: boolean
 }

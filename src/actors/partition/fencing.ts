@@ -8,28 +8,29 @@ import { slotFenceBatch } from '../../record/control-record.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Pending } from '../pending/pending.ts'
+import type { ClientOffsets } from './client-offsets.ts'
 import { type FenceSlots, rejection, type SlotsFenced } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
-import type { Reads } from './reads.ts'
 
 export interface FencingParts {
   readonly replica: Replica
   readonly state: PartitionState
-  readonly reads: Reads
+  readonly offsets: ClientOffsets
   readonly pending: Pending
 }
 
 /** @param writeProblem  the error code that explains why this replica cannot write, or NONE */
 export function fenceSlots (request: FenceSlots, writeProblem: number, parts: FencingParts, out: Outbox): void {
-  const { replica, state, reads, pending: { store } } = parts
+  const { replica, state, offsets, pending: { store } } = parts
   const { generation, replyTo, correlation } = request
   if (writeProblem !== ErrorCode.NONE) return out.tell(replyTo, rejection(request, writeProblem))
-  const isCommitted = (): boolean => state.slotFence?.isCommitted(reads.end) ?? true
+  const end = offsets.readableEnd
+  const isCommitted = (): boolean => state.slotFence?.isCommitted(end) ?? true
   if (generation > (state.slotFence?.generation ?? 0) && isCommitted()) {
     state.fence(replica.append(slotFenceBatch(generation), out) - 1, generation)
   }
   // The count of pending messages must include all that were put before the fence.
-  const isCounted = state.pendingFrom === undefined || (store !== undefined && store.end >= reads.end)
+  const isCounted = state.pendingFrom === undefined || (store !== undefined && store.end >= end)
   if (!isCommitted() || !isCounted || !replica.established) {
     return out.tell(replyTo, rejection(request, ErrorCode.OFFSET_NOT_AVAILABLE))
   }
@@ -37,9 +38,9 @@ export function fenceSlots (request: FenceSlots, writeProblem: number, parts: Fe
     kind: 'slots-fenced',
     correlation,
     errorCode: ErrorCode.NONE,
-    startOffset: replica.log.logStartOffset,
-    endOffset: reads.visibleEnd,
+    startOffset: offsets.reportedStart,
+    endOffset: offsets.visibleEnd(end),
     pending: store === undefined ? 0 : store.rows.count - store.rows.countIn(RowState.schedule),
-    hasOpenTransaction: (state.transactions?.lastStableOffset(reads.end) ?? Infinity) < reads.end
+    hasOpenTransaction: (state.transactions?.lastStableOffset(end) ?? Infinity) < end
   })
 }

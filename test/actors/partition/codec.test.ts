@@ -43,6 +43,7 @@ const plan = {
   visibleOnly: true,
   landmark: undefined,
   aborted: [],
+  continues: false,
   fillerTerm: undefined,
   memory: undefined
 }

@@ -1,5 +1,7 @@
 /** A replica never gives a wrong reply to a client that is ahead of it. */
 import t from 'tap'
+import { ClientOffsets } from '../../../src/actors/partition/client-offsets.ts'
+import { featureRange } from '../../../src/base/versions.ts'
 import type { Fetch } from '../../../src/actors/partition/messages.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { Reads } from '../../../src/actors/partition/reads.ts'
@@ -16,6 +18,10 @@ function kit (change: Record<string, unknown> = {}, state = new PartitionState()
   const log = {
     config: { isCompacted: false },
     logStartOffset: 10,
+    visibleStart: 10,
+    visibleEnd: (end: number) => end,
+    skipHidden: (offset: number) => offset,
+    durableEndOffset: 100,
     logEndOffset: 100,
     lastTerm: 6,
     termAt: (offset: number) => offset < 60 ? 5 : 6,
@@ -33,9 +39,9 @@ function kit (change: Record<string, unknown> = {}, state = new PartitionState()
     term: 6,
     highWatermark: 100,
     ...change
-  }
+  } as unknown as Replica
   return {
-    reads: new Reads(replica as unknown as Replica, state),
+    reads: new Reads(replica, state, new ClientOffsets(replica, state, featureRange.max)),
     replies,
     out: {
       tell: (_to: ActorId, message: Record<string, unknown>) => {

@@ -49,7 +49,7 @@ export interface TopicState {
   readonly id: TopicId
   name: string
   config: Readonly<Record<string, string>>
-  /** Whether the settings have been changed since the topic was created. */
+  /** Whether the settings have been changed since the topic was created. Earlier versions need it in snapshots. */
   configured: boolean
   readonly partitions: Assignment[]
   /**

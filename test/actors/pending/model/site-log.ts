@@ -135,6 +135,7 @@ export class SiteLog implements PendingLog {
       visibleOnly: false,
       landmark: undefined,
       aborted: [],
+      continues: false,
       fillerTerm: undefined
     }
   }
