@@ -16,6 +16,7 @@ import {
   recordCountOf
 } from '../../../src/record/record-batch.ts'
 import { readRecords } from '../../../src/record/records.ts'
+import { isMarker, markerOf } from '../../../src/record/transaction-marker.ts'
 import { valueIn } from '../../cluster/history.ts'
 import type { SimClient } from './sim-client.ts'
 
@@ -51,7 +52,7 @@ export function readTexts (
   client: SimClient,
   partition: number,
   from: number,
-  { records, highWatermark }: PartitionResponse,
+  { records, highWatermark, abortedTransactions }: PartitionResponse,
   onBatch: OnBatch
 ): { readonly offsets: readonly number[], readonly texts: readonly string[], readonly next: number } {
   const bytes = records ?? nothing
@@ -79,6 +80,8 @@ export function readTexts (
       }
       continue
     }
+    // A reader of committed messages may get an abort marker that the broker has built.
+    if (abortedTransactions !== null && isMarker(bytes, at) && !markerOf(bytes.subarray(at)).isCommit) continue
     onBatch(client.topicId, partition, base, crcOf(bytes, at))
     if (isControl(bytes, at)) continue
     const payload = decompress(

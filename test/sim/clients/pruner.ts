@@ -83,9 +83,13 @@ export class Pruner {
     const offset = this.#end - client.below(4)
     const request = { timeoutMs, topics: [{ name: client.topic, partitions: [{ index: 0, offset }] }] }
     client.call(client.leaderOf(0)!, deleteRecords, 2, request, response => {
-      const errorCode = response?.topics[0]?.partitions[0]?.errorCode
-      if (errorCode === ErrorCode.NONE) this.#deleted = Math.max(this.#deleted, offset)
-      this.#goOn(errorCode)
+      const reply = response?.topics[0]?.partitions[0]
+      if (reply?.errorCode === ErrorCode.NONE) {
+        // The start stays before the hidden batches that follow the last deleted message.
+        const last = this.#stored.findLast(stored => stored.offset < offset)?.offset ?? -1
+        this.#deleted = Math.max(this.#deleted, last + 1, Math.min(offset, reply.lowWatermark))
+      }
+      this.#goOn(reply?.errorCode)
     })
   }
 

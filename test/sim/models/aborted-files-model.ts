@@ -10,11 +10,9 @@ import { seededRandom } from '../../../src/base/prng.ts'
 import { BlockPool } from '../../../src/log/block-pool.ts'
 import type { FlushMode, LogReplay } from '../../../src/log/log.ts'
 import { SegmentReader } from '../../../src/log/segment-reader.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
-import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
 import { stamp } from '../../../src/record/record-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'
-import { markerBatch } from '../../../src/record/transaction-marker.ts'
+import { isMarker, markerBatch, markerOf } from '../../../src/record/transaction-marker.ts'
 import { FaultyDisk } from '../../disk/faulty-disk.ts'
 import { batchOf, LogHost, readPlan, splitBatches } from '../../log/kit.ts'
 import { Draws } from './draws.ts'
@@ -118,7 +116,8 @@ class AbortedFilesModel {
       const batches = splitBatches(plan.memory?.slice() ?? await readPlan(this.#reader, directory, plan, bytesMax))
       const next = batches.at(-1)?.next ?? 0
       if (next <= offset) return `${seen.join(' ')} and no way on from ${offset}`
-      for (const { base, bytes } of batches) if (hiddenTypeOf(bytes, 0) !== ControlType.filler) seen.push(base)
+      // A read that passes only aborted batches returns a marker that is not in the log, where numbers begin at 1.
+      for (const { base, bytes } of batches) if (!isMarker(bytes, 0) || markerOf(bytes).number > 0) seen.push(base)
       offset = next
     }
     return seen.join(' ')

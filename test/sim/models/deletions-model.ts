@@ -136,7 +136,9 @@ class DeletionsModel {
       if (response === undefined) return true
       if (response.errorCode === 0 && request.value !== undefined) this.#stored.set(response.baseOffset, request)
       if (response.errorCode === 0 && request.end !== undefined) {
-        this.#deletedEnd = Math.max(this.#deletedEnd, request.end)
+        // The start stays before the hidden batches that follow the last deleted record.
+        const ends = [...this.#stored.keys()].map(offset => offset + 1).filter(end => end <= request.end!)
+        this.#deletedEnd = Math.max(this.#deletedEnd, response.logStartOffset, ...ends)
       }
       return false
     })

@@ -139,10 +139,13 @@ export const normalOperation: readonly Mutation[] = [
         Deletions.prototype,
         'share',
         () =>
-          overrideGetter(ReadableLog.prototype, 'segments', truth =>
-            function (this: ReadableLog) {
-              return truth.call(this).map(segment => Object.create(segment, { maxTimestamp: { value: 0 } }))
-            })
+          undoAll(
+            overrideGetter(ReadableLog.prototype, 'firstOffset', () => () => 0 as Offset),
+            overrideGetter(ReadableLog.prototype, 'visibleStart', () =>
+              function (this: ReadableLog) {
+                return this.logStartOffset
+              })
+          )
       )
   },
   {

@@ -52,8 +52,8 @@ export const forgetPutSequences: Mutation = {
 
 export const leaveOutFiller: Mutation = {
   name: 'leave-out-filler',
-  bug: 'a reader gets nothing where only hidden batches are left',
-  scenario: 'deliveries',
+  bug: 'before the upgrade, a reader gets nothing where only hidden batches are left',
+  scenario: 'fillers',
   inject: () =>
     override(
       SegmentReader.prototype,
