@@ -126,6 +126,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/base/package-version.ts',
     'src/disk/descriptors.ts',
     'src/linux/idle-cores.ts',
+    'src/linux/socket-copy.ts',
     'src/base/logging/log-file.ts',
     'src/base/logging/log-writer.ts',
     'src/base/config/home-path.ts',

@@ -2,6 +2,7 @@
 import type { ThreadIndex } from '../base/domain/ids.ts'
 import { metricRows, metrics } from '../base/metrics/metrics.ts'
 import { watchIdleCores } from '../linux/idle-cores.ts'
+import { copySocket, nameSocket } from '../linux/socket-copy.ts'
 import type { MoveOptions } from '../net/kafka/moves/connection-moves.ts'
 import { threadOf } from '../runtime/placement.ts'
 import type { ThreadContext } from '../runtime/program.ts'
@@ -21,6 +22,8 @@ export function moveOptions (context: ThreadContext<ReactorInit>): MoveOptions |
     utilizationOf: other => rows[other]!.at(metrics.loopUtilization),
     isOverloaded: other => rows[other]!.at(metrics.overloaded) === 1,
     idleCores: watchIdleCores(),
+    nameSocket,
+    copySocket,
     openPort: other => openPort(other as ThreadIndex)
   }
 }

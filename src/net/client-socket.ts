@@ -1,13 +1,14 @@
 /** The client socket and the event loop functions that a connection needs. The simulator provides its own. */
 import net from 'node:net'
 import type { Caller } from '../security/caller.ts'
-import { type PostHandle, transferSocket } from './socket-transfer.ts'
 import type { WriteBatch } from './write-batch.ts'
 
 /** The subset of {@link net.Socket} that a connection uses, with the same semantics. */
 export interface ClientSocket {
   readonly writableLength: number
   readonly destroyed: boolean
+  /** Absent if the socket itself drops what is written after its end. */
+  readonly writableEnded?: boolean
   /** `written` is called when the kernel has accepted these bytes and all earlier ones, or with an error if not. */
   write(bytes: Uint8Array, written?: (error?: Error | null) => void): boolean
   cork(): void
@@ -81,8 +82,6 @@ export interface ClientSockets {
    *   keep-alive detects a dead client. Without `ended`, the socket closes by itself.
    */
   open(handle: unknown, read: ReadInto, ended?: () => void): ClientSocket
-  /** As {@link transferSocket}, for a socket without TLS. Absent if sockets cannot change threads. */
-  transfer?(socket: ClientSocket, post: PostHandle): boolean
   /** Absent if each write is a system call of its own. */
   readonly batch?: WriteBatch | undefined
   /** Calls back after the event loop has served the sockets that are ready now. */
@@ -115,7 +114,6 @@ export function tcpSocket (handle: unknown, read: ReadInto, ended?: () => void):
 
 export const nodeSockets: ClientSockets = {
   open: openSocket,
-  transfer: (socket, post) => transferSocket(innerOf(socket), post),
   afterTurn: callback => {
     setImmediate(callback)
   },

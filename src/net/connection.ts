@@ -16,6 +16,7 @@ import {
 import { type FileRange, FileSocket } from './file-socket.ts'
 import { type CutterOwner, type FrameResult, FrameCutter } from './frame-cutter.ts'
 import type { FrameMemory } from './frame-pool.ts'
+import { descriptorOf } from './raw-handle.ts'
 import type { WriteJoiner } from './write-joiner.ts'
 
 /**
@@ -34,6 +35,12 @@ const frameBytesPerSecondMin = 16 * 1024
 
 /** How long a client has to read the remaining responses after the broker has ended the connection. */
 const lingerMs = 5000
+
+/**
+ * Unsent responses hold memory, or keep a deleted file on the disk. If they wait this long, reading pauses until they
+ * have left, so that a client that never reads cannot escape the idle timeout by sending.
+ */
+export const unsentMsMax = 60_000
 
 const nothing = new Uint8Array(0)
 
@@ -131,7 +138,9 @@ export class Connection implements CutterOwner {
   /** The number of the thread's batch that took the last write, or 0. */
   #batchNumber = 0
   #lenders: Lender[] = []
-  #draining = false
+  /** The number of waits for unsent bytes to leave. Reading pauses until all have ended. */
+  #drains = 0
+  #isOverLimit = false
   /** Whether the connection is ending: queued bytes are still sent, but nothing more is read or queued. */
   #ending = false
   /** Whether frames are being passed to the owner. A {@link resume} during that time is deferred until the end. */
@@ -207,7 +216,7 @@ export class Connection implements CutterOwner {
   flush (): boolean {
     // Only #writeWithRanges handles a queue that holds more than buffers.
     const out = this.#out as Uint8Array[]
-    if (this.closed || out.length === 0) {
+    if (!this.#canWrite || out.length === 0) {
       out.length = 0
       this.#releaseAll()
       return true
@@ -223,13 +232,14 @@ export class Connection implements CutterOwner {
       this.#releaseAll()
       return true
     }
+    if (this.#lenders.length > 0) this.#lenders.push(this.#watchUnsent())
     this.#releaseWhenWritten()
-    if (this.#socket.writableLength > this.#limits.unsentBytesMax && !this.#draining) {
-      this.#draining = true
-      this.pause()
+    if (this.#socket.writableLength > this.#limits.unsentBytesMax && !this.#isOverLimit) {
+      this.#isOverLimit = true
+      const drained = this.#beginDrain()
       this.#socket.once('drain', () => {
-        this.#draining = false
-        this.resume()
+        this.#isOverLimit = false
+        drained()
       })
     }
     return false
@@ -241,7 +251,7 @@ export class Connection implements CutterOwner {
    * @returns true if the kernel or the thread's batch has taken the bytes, or if they will never be sent
    */
   send (bytes: Uint8Array, lender: Lender): boolean {
-    if (this.closed || this.#ending) return true
+    if (!this.#canWrite || this.#ending) return true
     this.#bytesWritten += bytes.length
     this.#sendBatched()
     if (this.#addToBatch([bytes], bytes.length)) return true
@@ -274,7 +284,7 @@ export class Connection implements CutterOwner {
       this.#resumeWanted = true
       return
     }
-    if (this.#socket.destroyed || this.#ending || this.#draining) return
+    if (this.#socket.destroyed || this.#ending || this.#drains > 0) return
     this.#consuming = true
     const used = this.#cutter.offerAgain()
     this.#endConsuming()
@@ -359,17 +369,21 @@ export class Connection implements CutterOwner {
     return this.#out.length === 0 && this.#socket.writableLength === 0
   }
 
+  /** The descriptor of a socket without TLS, or -1. */
+  get descriptor (): number {
+    return this.#tcp === undefined ? -1 : descriptorOf(this.#tcp)
+  }
+
   /**
-   * Passes the socket of a flushed connection to another thread, and closes the connection on this one. If that fails,
-   * the connection carries on here. This must not be called during a read.
-   * @param post  posts the handle, and the bytes that were read but not handled
+   * Leaves a flushed connection to another thread, which has its own descriptor of the socket, and closes it on this
+   * one. A connection that is ending stays. This must not be called during a read.
+   * @param post  posts the bytes that were read but not handled
    */
-  transfer (post: (handle: object, unread: Uint8Array) => void): void {
+  transfer (post: (unread: Uint8Array) => void): void {
     assert(this.isFlushed && !this.#consuming, 'a connection moves between requests')
-    if (this.#ending || this.#socket.destroyed) return
-    this.pause()
-    const unread = this.#cutter.copyUnread()
-    if (this.#sockets.transfer?.(this.#socket, handle => post(handle, unread)) !== true) this.resume()
+    if (this.#ending || this.#tcp?.writable !== true) return
+    post(this.#cutter.copyUnread())
+    this.#socket.destroy()
   }
 
   /** Handles the bytes that the connection's previous thread had read. Call it in the turn that opens the socket. */
@@ -399,7 +413,7 @@ export class Connection implements CutterOwner {
   }
 
   #canRead (): boolean {
-    return !this.#cutter.waits && this.#receiver?.waits !== true && !this.#draining && !this.#ending &&
+    return !this.#cutter.waits && this.#receiver?.waits !== true && this.#drains === 0 && !this.#ending &&
       !this.#socket.destroyed && (this.#owner.isThrottled !== true || this.midFrame)
   }
 
@@ -446,6 +460,30 @@ export class Connection implements CutterOwner {
 
   // ---- output
 
+  /**
+   * A client's half-close ends the output after the responses that have been written. Node answers a further write by
+   * destroying the socket, which would cut those short.
+   */
+  get #canWrite (): boolean {
+    return !this.closed && this.#socket.writableEnded !== true
+  }
+
+  /** Pauses reading until the returned function is called. */
+  #beginDrain (): () => void {
+    this.#drains++
+    this.pause()
+    return () => {
+      this.#drains--
+      this.resume()
+    }
+  }
+
+  /** Pauses reading from {@link unsentMsMax} on, until the result is released. */
+  #watchUnsent (): Lender {
+    const watch: Lender = { release: this.#sockets.later(unsentMsMax, () => (watch.release = this.#beginDrain())) }
+    return watch
+  }
+
   #addToBatch (parts: readonly Uint8Array[], bytes: number): boolean {
     const { batch } = this.#sockets
     if (batch === undefined || this.#tcp === undefined || this.#socket.writableLength > 0) return false
@@ -474,7 +512,7 @@ export class Connection implements CutterOwner {
 
   #writeWithRanges (): void {
     if (isTcpSocket(this.#socket)) {
-      this.#socket = new FileSocket(this.#socket, this.#sockets, reason => this.destroy(reason))
+      this.#socket = new FileSocket(this.#socket, reason => this.destroy(reason))
     }
     const socket = this.#socket
     assert(socket instanceof FileSocket, 'only a plain connection sends files')

@@ -6,10 +6,8 @@
  * through Node, whose callback says when to go on. The same step reports any error of the file or the socket.
  */
 import type net from 'node:net'
-import type { ClientSockets, NodeSocket } from './client-socket.ts'
-
-/** A client that takes nothing for this long is disconnected, because the range may keep a deleted file on the disk. */
-export const stallMsMax = 60_000
+import type { NodeSocket } from './client-socket.ts'
+import { descriptorOf } from './raw-handle.ts'
 
 const sendBytesMax = 1024 * 1024
 
@@ -28,13 +26,6 @@ export interface FileRange {
 
 type Written = (error?: Error | null) => void
 
-/** The part of Node's TCP handle that this file reads. test/linux/sendfile.test.ts notices if it changes. */
-interface Handle {
-  readonly fd: number
-  /** The bytes of the current write that the kernel has not accepted. */
-  readonly writeQueueSize: number
-}
-
 interface Write {
   bytes: Uint8Array | FileRange
   readonly written: Written | undefined
@@ -42,7 +33,6 @@ interface Write {
 
 export class FileSocket implements NodeSocket {
   readonly inner: net.Socket
-  readonly #timers: Pick<ClientSockets, 'later'>
   readonly #fail: (reason: string) => void
   /** The writes from `#next` on have not been passed to Node or the kernel, except for `#sent` bytes of the first. */
   readonly #queue: Write[] = []
@@ -53,16 +43,15 @@ export class FileSocket implements NodeSocket {
   #isSending = false
   /** Whether a read of the file or a callback of Node must come before the next step. */
   #waits = false
-  /** Whether a range was sent since the queue was last empty. */
-  #hasSentRange = false
   /** The methods of `inner` that are called once the queue is empty. */
   readonly #closing: Array<'end' | 'destroySoon'> = []
 
   /** @param fail  must destroy the socket: the length of a response has been sent, so it cannot be cut short */
-  constructor (inner: net.Socket, timers: Pick<ClientSockets, 'later'>, fail: (reason: string) => void) {
+  constructor (inner: net.Socket, fail: (reason: string) => void) {
     this.inner = inner
-    this.#timers = timers
     this.#fail = fail
+    // When the client ends its side, Node would end this one after its own queue, in the middle of a response.
+    if (!inner.allowHalfOpen) inner.once('end', () => this.end()).allowHalfOpen = true
     inner.once('close', () => {
       for (const { written } of this.#queue.splice(0).slice(this.#next)) written?.(new Error('the socket is closed'))
     })
@@ -70,6 +59,10 @@ export class FileSocket implements NodeSocket {
 
   get writableLength (): number {
     return this.inner.writableLength + this.#queuedBytes
+  }
+
+  get writableEnded (): boolean {
+    return this.#closing.length > 0 || this.inner.writableEnded
   }
 
   get destroyed (): boolean {
@@ -129,11 +122,6 @@ export class FileSocket implements NodeSocket {
     return this
   }
 
-  /** Null once the socket is destroyed. The descriptor is never cached, because its number is then reused. */
-  get #handle (): Handle | null {
-    return (this.inner as unknown as { _handle: Handle | null })._handle
-  }
-
   #send (): void {
     if (this.#corked || this.#isSending) return
     const { inner } = this
@@ -149,9 +137,6 @@ export class FileSocket implements NodeSocket {
     this.#isSending = false
     if (this.#next < this.#queue.length) return
     this.#queue.length = this.#next = 0
-    // The range's owner keeps the file open until the bytes after it have left too.
-    if (this.#hasSentRange && inner.writable && inner.writableLength > 0) this.#waitForNode()
-    this.#hasSentRange = false
     for (const method of this.#closing.splice(0)) inner[method]()
   }
 
@@ -161,7 +146,7 @@ export class FileSocket implements NodeSocket {
     const range = this.#queue[this.#next + 1]?.bytes
     if (range === undefined || range instanceof Uint8Array) return false
     if (write.written !== undefined || this.inner.writableLength > 0) return false
-    const count = range.sendAhead(this.#handle!.fd, bytes)
+    const count = range.sendAhead(descriptorOf(this.inner), bytes)
     this.#queuedBytes -= count
     if (count === bytes.length) this.#next++
     else write.bytes = bytes.subarray(count)
@@ -182,25 +167,15 @@ export class FileSocket implements NodeSocket {
 
   #waitForNode (): void {
     this.#waits = true
-    let cancel: () => void
-    const watch = (unsent: number | undefined): void => {
-      cancel = this.#timers.later(stallMsMax, () => {
-        if (this.#handle?.writeQueueSize !== unsent) watch(this.#handle?.writeQueueSize)
-        else this.#fail(`the client read nothing for ${stallMsMax} ms`)
-      })
-    }
-    watch(this.#handle?.writeQueueSize)
     this.inner.write(nothing, () => {
-      cancel()
       this.#waits = false
       this.#send()
     })
   }
 
   #sendRange (range: FileRange): void {
-    this.#hasSentRange = true
     const wanted = Math.min(range.length - this.#sent, sendBytesMax)
-    const count = range.sendTo(this.#handle!.fd, this.#sent, wanted)
+    const count = range.sendTo(descriptorOf(this.inner), this.#sent, wanted)
     this.#advance(range, count)
     if (count === wanted) return
     this.#waits = true

@@ -1,6 +1,7 @@
 /** A thread's own listening socket. All threads listen on the same port; the kernel spreads connections over them. */
 import net from 'node:net'
 import { formatAddress } from '../base/address.ts'
+import { takeHandle } from './raw-handle.ts'
 
 export interface ListenOptions {
   readonly host: string
@@ -31,11 +32,7 @@ export class Listener {
         socket.destroy()
         return
       }
-      const holder = socket as unknown as { _handle: unknown }
-      const handle = holder._handle
-      // The handle moves to a Connection; this wrapper must not close it.
-      holder._handle = null
-      options.accept(handle, formatAddress({ host, port }))
+      options.accept(takeHandle(socket), formatAddress({ host, port }))
     })
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject)

@@ -4,6 +4,7 @@
  * which then waits for room or reports the error.
  */
 import type net from 'node:net'
+import { descriptorOf } from './raw-handle.ts'
 
 /** Longer writes go to their socket directly, because the copy would cost more than the batch saves. */
 export const batchedBytesMax = 8 * 1024
@@ -28,9 +29,6 @@ export interface WriteBatchParts {
   /** Called at most once. All later writes go to their sockets directly. */
   onUnavailable(reason: string): void
 }
-
-/** The descriptor is read from the handle just before it is used, because the number of a closed one is reused. */
-type Holder = { readonly _handle: { readonly fd: number } | null }
 
 export class WriteBatch {
   /** Changes whenever the collected writes leave. A write is waiting as long as this is what {@link add} returned. */
@@ -90,7 +88,7 @@ export class WriteBatch {
     this.number++
     try {
       for (let i = 0, start = 0; i < count; start = ends[i++]!) {
-        sender.queue((sockets[i] as unknown as Holder)._handle?.fd ?? -1, start, ends[i]! - start)
+        sender.queue(descriptorOf(sockets[i]!), start, ends[i]! - start)
       }
       const sent = sender.submit()
       for (let i = 0, start = 0; i < count; start = ends[i++]!) {

@@ -1,7 +1,7 @@
 /** Connections and partitions of a broker with two threads find each other. */
 import t, { type Test } from 'tap'
 import type { Broker, BrokerOptions } from '../../src/index.ts'
-import { canTransferSockets } from '../../src/net/socket-transfer.ts'
+import { ffiProblem } from '../../src/linux/ffi.ts'
 import { until } from '../until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from './raw-client.ts'
@@ -9,7 +9,7 @@ import { append, batchOf, createTopic, whenLed } from './requests.ts'
 
 t.setTimeout(600_000)
 
-const skip = !canTransferSockets() && 'this Node cannot transfer sockets'
+const skip = ffiProblem()
 const batch = batchOf(['paid'])
 
 async function open (t: Test, options: BrokerOptions): Promise<[Broker, RawClient[]]> {

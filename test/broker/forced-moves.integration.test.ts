@@ -5,7 +5,7 @@ import { Client } from '../../bench/loads/client.ts'
 import { TransactionalProducer } from '../../bench/loads/kafka-transactions.ts'
 import { recordBatch } from '../../bench/wire.ts'
 import { RingMQ } from '../../src/client/index.ts'
-import { canTransferSockets } from '../../src/net/socket-transfer.ts'
+import { ffiProblem } from '../../src/linux/ffi.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import type { Death } from '../clients/moves/force.ts'
 import { ForcedBroker } from '../clients/moves/forced-broker.ts'
@@ -15,7 +15,7 @@ import { RawClient } from './raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, recordsIn, whenLed } from './requests.ts'
 
 t.setTimeout(600_000)
-if (!canTransferSockets()) {
+if (ffiProblem() !== undefined) {
   t.plan(0, 'this Node cannot transfer sockets')
   process.exit(0)
 }

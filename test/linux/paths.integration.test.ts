@@ -7,7 +7,6 @@ import { projectRoot } from '../../bench/harness.ts'
 import { startRingmq } from '../../bench/subjects.ts'
 import { ffiProblem } from '../../src/linux/ffi.ts'
 import { sendRingProblem } from '../../src/linux/send-ring.ts'
-import { canTransferSockets } from '../../src/net/socket-transfer.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { RawClient } from '../broker/raw-client.ts'
@@ -33,9 +32,8 @@ interface Case {
 const node24 = join(projectRoot, 'node_modules/.node-24/node_modules/.bin/node')
 const problem = ffiProblem()
 const noFfi = problem ?? 'node:ffi is missing or turned off'
-const noMoves = 'this Node.js or system cannot pass sockets between threads'
 const portable = 'io is portable'
-const usual = { sends: sendRingProblem(), fetches: problem, clients: canTransferSockets() ? undefined : noMoves }
+const usual = { sends: sendRingProblem(), fetches: problem, clients: problem }
 const cases: Case[] = [
   { name: 'by default', problems: {} },
   {
@@ -47,7 +45,7 @@ const cases: Case[] = [
     name: 'without node:ffi',
     skip: problem,
     node: [process.execPath, '--no-experimental-ffi'],
-    problems: { sends: noFfi, fetches: noFfi }
+    problems: { sends: noFfi, fetches: noFfi, clients: noFfi }
   },
   ...['io_uring_setup', 'io_uring_register'].map(call => ({
     name: `that may not call ${call}`,
@@ -59,7 +57,7 @@ const cases: Case[] = [
     name: 'on Node 24',
     skip: existsSync(node24) ? undefined : 'Node 24 is not installed; see .ci/run',
     node: [node24],
-    problems: { sends: noFfi, fetches: noFfi, clients: noMoves }
+    problems: { sends: noFfi, fetches: noFfi, clients: noFfi }
   }
 ]
 

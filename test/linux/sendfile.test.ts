@@ -7,16 +7,16 @@ import { seededRandom } from '../../src/base/prng.ts'
 import { RealDisk } from '../../src/disk/disk.ts'
 import { ffiProblem } from '../../src/linux/ffi.ts'
 import { PageCache } from '../../src/linux/page-cache.ts'
+import { copySocket, nameSocket } from '../../src/linux/socket-copy.ts'
 import type { ReadLease } from '../../src/log/read-buffers.ts'
 import type { ReadPlan } from '../../src/log/read-plan.ts'
 import { type CachedFiles, SegmentRange } from '../../src/log/segment-ranges.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
 import { segmentPath } from '../../src/log/segment.ts'
 import { nodeSockets } from '../../src/net/client-socket.ts'
-import { Connection } from '../../src/net/connection.ts'
-import { stallMsMax } from '../../src/net/file-socket.ts'
+import { Connection, unsentMsMax } from '../../src/net/connection.ts'
 import { FramePool } from '../../src/net/frame-pool.ts'
-import { canTransferSockets } from '../../src/net/socket-transfer.ts'
+import { handleOf } from '../../src/net/raw-handle.ts'
 import { WriteJoiner } from '../../src/net/write-joiner.ts'
 import { stamp } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
@@ -107,7 +107,7 @@ function targetOf (fd: string): string {
 }
 
 /** A connection whose client reads nothing until `received` is called, and whose timers fire only on demand. */
-async function connect (t: Test, kind: SocketKind = 'tcp') {
+async function connect (t: Test, kind: SocketKind = 'tcp', unsentBytesMax = 1 << 20) {
   const timers = new Map<() => void, number>()
   const state = { leases: 0, frames: 0 }
   let connection!: Connection
@@ -117,7 +117,7 @@ async function connect (t: Test, kind: SocketKind = 'tcp') {
       handle,
       remote,
       owner: { handleClosed: () => {}, handleDirty: () => {}, handleFrame: () => ++state.frames > 0 },
-      limits: { requestBytesMax: 1024, unsentBytesMax: 1 << 20 },
+      limits: { requestBytesMax: 1024, unsentBytesMax },
       shared: new Uint8Array(1024),
       pool: new FramePool(1 << 20),
       joiner: new WriteJoiner(16384),
@@ -164,6 +164,11 @@ async function received (client: net.Socket, bytes = Infinity): Promise<Buffer> 
   return Buffer.concat(chunks)
 }
 
+/** Lets the event loop read what has arrived on its sockets. */
+async function pollSockets (): Promise<void> {
+  for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate)
+}
+
 const joined = (...parts: Array<Uint8Array | string>): Buffer => Buffer.concat(parts.map(part => Buffer.from(part)))
 
 for (const path of ['copy', 'sendfile'] as const) {
@@ -194,6 +199,46 @@ for (const path of ['copy', 'sendfile'] as const) {
     client.resume()
     await until(() => state.frames === 1 && state.leases === 0)
   })
+
+  t.test(`a slow client keeps its connection, but its requests wait after a minute (${path})`, async t => {
+    const segment = (await openFiles(t, path)).write(large)
+    const { send, client, timers, state } = await connect(t, 'tcp', Infinity)
+    send(await segment.read())
+    client.write(Buffer.alloc(4))
+    await until(() => state.frames === 1)
+    t.same([...timers.values()], [unsentMsMax])
+    for (const timeUp of timers.keys()) timeUp()
+    await new Promise(resolve => client.write(Buffer.alloc(4), resolve))
+    await pollSockets()
+    t.equal(state.frames, 1)
+    t.ok((await received(client, segment.content.length)).equals(segment.content))
+    await until(() => state.frames === 2 && state.leases === 0)
+  })
+
+  t.test(`a client that half-closes gets whole responses, as far as they were written (${path})`, async t => {
+    const segment = (await openFiles(t, path)).write(large)
+    const { send, client, connection, state, timers } = await connect(t, 'tcp', Infinity)
+    send('a', await segment.read(), 'b')
+    await new Promise<void>(resolve => client.end(resolve))
+    await pollSockets()
+    send('too late', await segment.read())
+    t.ok((await received(client)).equals(joined('a', segment.content, 'b')))
+    await until(() => connection.closed)
+    t.same([connection.closeReason, state.leases, timers.size], [undefined, 0, 0])
+  })
+
+  for (const how of ['end', 'destroy'] as const) {
+    t.test(`${how} frees a connection whose client does not read (${path})`, async t => {
+      const segment = (await openFiles(t, path)).write(large)
+      const { send, client, connection, state, timers } = await connect(t)
+      send(await segment.read(), 'next')
+      connection[how]('done')
+      for (const timeUp of timers.keys()) timeUp()
+      await until(() => connection.closed && state.leases === 0)
+      const bytes = await received(client)
+      t.ok(bytes.length < segment.content.length && bytes.equals(segment.content.subarray(0, bytes.length)))
+    })
+  }
 
   t.test(`a segment is replaced and closed while it is sent (${path})`, async t => {
     const files = await openFiles(t, path)
@@ -228,26 +273,22 @@ for (const path of ['copy', 'sendfile'] as const) {
   })
 }
 
-t.test(
-  'a connection can move once its ranges are sent',
-  { skip: !expectsSendfile || !canTransferSockets() },
-  async t => {
-    const segment = (await openFiles(t, 'sendfile')).write(large)
-    const { send, client, connection, state } = await connect(t)
-    send(await segment.read())
-    t.equal(connection.isFlushed, false)
-    t.ok((await received(client, segment.content.length)).equals(segment.content))
-    await until(() => connection.isFlushed)
-    connection.transfer(handle => {
-      const moved = structuredClone(handle, { transfer: [handle as never] })
-      const socket = nodeSockets.open(moved, { buffer: () => new Uint8Array(1), callback: () => true })
-      socket.write(Buffer.from('moved'))
-      socket.destroySoon()
-    })
-    t.equal(String(await received(client)), 'moved')
-    await until(() => connection.closed && state.leases === 0)
-  }
-)
+t.test('a connection can move once its ranges are sent', onlySendfile, async t => {
+  const segment = (await openFiles(t, 'sendfile')).write(large)
+  const { send, client, connection, state } = await connect(t)
+  send(await segment.read())
+  t.equal(connection.isFlushed, false)
+  t.ok((await received(client, segment.content.length)).equals(segment.content))
+  await until(() => connection.isFlushed)
+  connection.transfer(() => {
+    const moved = handleOf(copySocket(nameSocket(connection.descriptor)!)!)
+    const socket = nodeSockets.open(moved, { buffer: () => new Uint8Array(1), callback: () => true })
+    socket.write(Buffer.from('moved'))
+    socket.destroySoon()
+  })
+  t.equal(String(await received(client)), 'moved')
+  await until(() => connection.closed && state.leases === 0)
+})
 
 t.test('only a plain connection sends files', async t => {
   t.equal((await connect(t)).connection.sendsFiles, true)
@@ -367,34 +408,6 @@ for (const isRewritten of [false, true]) {
     await until(() => state.leases === 0)
   })
 }
-
-t.test('a client that reads nothing for a minute is disconnected', onlySendfile, async t => {
-  const segment = (await openFiles(t, 'sendfile')).write(large)
-  const { send, connection, timers, state } = await connect(t)
-  send(await segment.read())
-  t.same([...timers.values()], [stallMsMax])
-  for (const timeUp of timers.keys()) timeUp()
-  await until(() => connection.closed && state.leases === 0)
-  t.match(connection.closeReason, /read nothing/)
-})
-
-t.test('the minute also counts for the bytes after a range, but not while the client reads', onlySendfile, async t => {
-  const segment = (await openFiles(t, 'sendfile')).write(repeated(1, 70_000))
-  const { send, client, connection, timers, state } = await connect(t)
-  const passMinute = (): void => {
-    const [timeUp] = timers.keys()
-    timers.delete(timeUp!)
-    timeUp!()
-  }
-  const range = await segment.read()
-  send(range, { bytes: new Uint8Array(128 << 20), release: () => {} })
-  await received(client, 48 << 20)
-  passMinute()
-  t.equal(connection.closeReason, undefined)
-  passMinute()
-  t.match(connection.closeReason, /read nothing/)
-  await until(() => state.leases === 0)
-})
 
 t.test('a rejected system call turns the page cache off, and is reported once', {
   skip: ffiProblem()

@@ -25,7 +25,7 @@ export interface Served {
 }
 
 /** Reads a metric through HTTP, which shares its port with Kafka's protocol. */
-export async function metricOf ({ port }: Served, name: string): Promise<number> {
+export async function metricOf ({ port }: Pick<Served, 'port'>, name: string): Promise<number> {
   const page = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
   return Number(new RegExp(`^ringmq_${name} (\\d+)`, 'm').exec(page)![1])
 }

@@ -77,7 +77,7 @@ export class ClientConnections {
       metrics: parts.metrics,
       connectionsMax: options.connectionsMax,
       connectionCount: () => this.count,
-      adopt: parcel => this.#adopt(parcel)
+      adopt: (handle, parcel) => this.#adopt(handle, parcel)
     })
   }
 
@@ -126,7 +126,7 @@ export class ClientConnections {
   }
 
   /** Continues a session that another thread has sent. */
-  #adopt ({ handle, unread, session: moved }: Parcel): void {
+  #adopt (handle: unknown, { unread, session: moved }: Parcel): void {
     const { gateway } = this.#parts
     // Begin a turn, because `gateway.now` can be seconds old on an idle thread.
     gateway.turnEnd()

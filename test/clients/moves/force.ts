@@ -48,7 +48,7 @@ if (!isMainThread && workerData?.threads !== undefined) {
     if (session.affinity!.itinerary !== before && Math.random() < 0.9) session.settle(() => {})
   }
   ConnectionMoves.prototype.reserve = function (port: MessagePort) {
-    port.once('message', ({ session }: Parcel) => dieIf(session.clientId, 'target on arrival'))
+    port.on('message', ({ session }: Partial<Parcel>) => dieIf(session?.clientId ?? '', 'target on arrival'))
     reserve.call(this, port)
   }
 
@@ -70,11 +70,11 @@ if (!isMainThread && workerData?.threads !== undefined) {
   const { transfer } = Connection.prototype
   Connection.prototype.transfer = function (post) {
     const clientId = sessions.get(this)!.clientId ?? ''
-    transfer.call(this, (handle, unread) => {
+    transfer.call(this, unread => {
       dieIf(clientId, 'source before sending')
-      post(handle, unread)
+      post(unread)
       dieIf(clientId, 'source after sending')
-      if ((handle as { fd: number }).fd < 0) report.departures[clientId] = (report.departures[clientId] ?? 0) + 1
+      report.departures[clientId] = (report.departures[clientId] ?? 0) + 1
     })
   }
 

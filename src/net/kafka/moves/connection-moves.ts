@@ -3,13 +3,13 @@
  *
  * ```
  *  source                                      target
- *  opens a port to the target  ------------->  reserves a place, or closes the port
+ *  opens a port to the target  -- socket --->  reserves a place and copies the descriptor, or closes the port
  *  begins no more requests     <- reserved --
  *  requests in flight complete
- *  closes its socket           -- parcel --->  opens the socket, checks the login, handles the unread bytes
+ *  closes its descriptor       -- parcel --->  begins to read, checks the login, handles the unread bytes
  * ```
- * Each move has its own port, and closing the port ends the move at any step. A thread that dies closes its ports, and
- * Node closes a socket that is left in one. Only one thread has the socket at a time, so no request is served twice.
+ * Each move has its own port, and closing the port ends the move at any step. A thread that dies closes its ports and
+ * its descriptors. Only one thread uses the socket at a time, so no request is served twice.
  *
  * Only the source has time limits. After a stall, a timer of the target would fire before the parcel that is waiting in
  * the port is read, and so drop a connection.
@@ -19,6 +19,7 @@ import type { ActorId } from '../../../base/domain/ids.ts'
 import { type MetricRow, metrics } from '../../../base/metrics/metrics.ts'
 import type { ClientSockets } from '../../client-socket.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
+import { handleOf, type RawHandle } from '../../raw-handle.ts'
 import type { Session } from '../session.ts'
 import { Affinity, type Itinerary, itineraryFrom } from './affinity.ts'
 import { Guests } from './guests.ts'
@@ -35,7 +36,7 @@ const connectionsShareMax = 0.8
 
 /** The subset of Node's `MessagePort` that a move uses. Closing either end closes both. */
 export interface MovePort {
-  postMessage(message: unknown, transferList: never[]): void
+  postMessage(message: unknown): void
   once(event: 'message' | 'close', listener: (message: any) => void): unknown
   close(): void
 }
@@ -54,10 +55,13 @@ export interface MoveOptions {
   idleCores(): number
   /** Returns a port whose other end is passed to {@link ConnectionMoves.reserve} on that thread. */
   openPort(thread: number): MovePort
+  /** Returns a message by which another thread finds the socket; undefined if it is closed. */
+  nameSocket(fd: number): object | undefined
+  /** Returns a new descriptor of that socket; undefined if there can be none. */
+  copySocket(name: object): number | undefined
 }
 
 export interface Parcel {
-  readonly handle: unknown
   /** The bytes that the source has read but not handled. */
   readonly unread: Uint8Array
   readonly session: MovedSession
@@ -70,7 +74,7 @@ export interface MoveParts {
   readonly connectionsMax: number
   connectionCount(): number
   /** Starts the session of a connection that has arrived. */
-  adopt(parcel: Parcel): void
+  adopt(handle: RawHandle, parcel: Parcel): void
 }
 
 export class ConnectionMoves {
@@ -135,7 +139,10 @@ export class ConnectionMoves {
 
   #depart (session: Session, to: number): void {
     const { gateway, sockets } = this.#parts
+    const name = this.#options.nameSocket(session.connection.descriptor)
+    if (name === undefined) return
     const port = this.#options.openPort(to)
+    port.postMessage(name)
     const isOn = (): boolean => this.#departures.get(session) === end
     const end = (): void => {
       if (!isOn()) return
@@ -166,9 +173,7 @@ export class ConnectionMoves {
   #send (session: Session, port: MovePort): void {
     const moved = saveSession(session, this.#parts.gateway)
     if (moved === undefined) return
-    session.connection.transfer((handle, unread) => {
-      port.postMessage({ handle, unread, session: moved } satisfies Parcel, [handle as never])
-    })
+    session.connection.transfer(unread => port.postMessage({ unread, session: moved } satisfies Parcel))
   }
 
   // ---- the target
@@ -182,11 +187,24 @@ export class ConnectionMoves {
     }
     this.#reservations.add(port)
     port.once('close', () => this.#reservations.delete(port))
+    port.once('message', (name: object) => {
+      const fd = this.#options.copySocket(name)
+      if (fd === undefined) port.close()
+      else this.#awaitParcel(port, handleOf(fd))
+    })
+  }
+
+  #awaitParcel (port: MovePort, handle: RawHandle): void {
+    let isAdopted = false
+    port.once('close', () => {
+      if (!isAdopted) handle.close()
+    })
     port.once('message', (parcel: Parcel) => {
+      isAdopted = true
       this.#reservations.delete(port)
       this.#parts.metrics.add(metrics.connectionMoves)
-      this.#parts.adopt(parcel)
+      this.#parts.adopt(handle, parcel)
     })
-    port.postMessage('reserved', [])
+    port.postMessage('reserved')
   }
 }

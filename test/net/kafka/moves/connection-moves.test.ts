@@ -1,10 +1,12 @@
 /** What can happen to a connection while it moves. */
+import { spawn } from 'node:child_process'
 import t, { type Test } from 'tap'
 import { Operation } from '../../../../src/base/domain/acl.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import { metrics } from '../../../../src/base/metrics/metrics.ts'
 import { nodeSockets } from '../../../../src/net/client-socket.ts'
-import { canTransferSockets } from '../../../../src/net/socket-transfer.ts'
+import { ffiProblem } from '../../../../src/linux/ffi.ts'
+import { nameSocket } from '../../../../src/linux/socket-copy.ts'
 import { apis } from '../../../../src/protocol/apis.ts'
 import { makeVerifier } from '../../../../src/sasl/scram-keys.ts'
 import { type RawClient, requestFrame } from '../../../broker/raw-client.ts'
@@ -56,12 +58,12 @@ async function moveNow (pair: TwoThreads, isDone = () => pair.moves > 0): Promis
 }
 
 const test = (name: string, body: (t: Test) => Promise<void>): void => {
-  t.test(name, { skip: !canTransferSockets() && 'this Node cannot transfer sockets' }, body)
+  t.test(name, { skip: ffiProblem() }, body)
 }
 
 t.test('Node 26 transfers sockets on Linux', async t => {
   const isExpected = process.platform === 'linux' && Number.parseInt(process.versions.node) >= 26
-  if (isExpected) t.ok(canTransferSockets())
+  if (isExpected) t.equal(ffiProblem(), undefined)
 })
 
 test('a busy connection moves by itself, and keeps its identity', async t => {
@@ -138,13 +140,51 @@ for (const cut of [2, 300, 3000]) {
   })
 }
 
-test('a transfer that fails resumes in place', async t => {
+test('a connection stays if the target gets no descriptor', async t => {
   const [pair, client] = await open(t)
-  pair.canPost = false
+  pair.copySocket = () => undefined
   pair.move()
   await until(() => pair.endedAttempts === 1)
   await send(client, 1)
   t.strictSame([pair.moves, pair.appends[1]], [0, [0, 1]])
+})
+
+test('a child process that starts during a move or after it does not keep the connection open', async t => {
+  const [pair, client] = await open(t)
+  const startChild = (): void => {
+    const child = spawn('cat')
+    t.teardown(() => child.kill())
+  }
+  const { copySocket } = pair
+  pair.copySocket = name => {
+    const fd = copySocket(name)
+    startChild()
+    return fd
+  }
+  await moveNow(pair)
+  startChild()
+  t.equal((await send(client, 1)).errorCode, 0)
+  for (const { connection } of pair.target.kafka.connections.sessions) connection.destroy('idle')
+  await until(() => client.isClosed)
+})
+
+test('a move that is given up leaves no descriptor that keeps the connection open', async t => {
+  const [pair, client] = await open(t)
+  const session = Object.defineProperty(pair.move(), 'isSettled', { value: false })
+  await until(() => pair.endedAttempts === 1)
+  t.equal((await send(client, 1)).errorCode, 0)
+  session.connection.destroy('idle')
+  await until(() => client.isClosed)
+})
+
+test('a descriptor whose number has passed to another socket is not copied', async t => {
+  const [pair] = await open(t)
+  await send(await pair.source.connect(t), 1)
+  const [first, second] = [...pair.source.kafka.connections.sessions].map(({ connection }) => connection)
+  const name = nameSocket(first!.descriptor)!
+  t.equal(pair.copySocket({ ...name, fd: second!.descriptor }), undefined)
+  first!.destroy('idle')
+  t.equal(pair.copySocket(name), undefined)
 })
 
 test('a target that stops closes a connection in transit, and reserves no more', async t => {

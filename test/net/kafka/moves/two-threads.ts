@@ -6,6 +6,7 @@ import { metrics } from '../../../../src/base/metrics/metrics.ts'
 import { loginOpener } from '../../../../src/broker/open-logins.ts'
 import type { ReactorSecurity } from '../../../../src/broker/reactor-security.ts'
 import { brokerConfig } from '../../../../src/base/config/config.ts'
+import { copySocket, nameSocket, type SocketName } from '../../../../src/linux/socket-copy.ts'
 import { Quotas } from '../../../../src/net/gateway/quotas.ts'
 import { Rights } from '../../../../src/net/gateway/rights.ts'
 import { SecurityCache } from '../../../../src/net/gateway/security-cache.ts'
@@ -36,8 +37,8 @@ export class TwoThreads {
   held: Array<() => void> | undefined
   /** Called when a socket has left its thread and not yet arrived. */
   inTransit = (): void => {}
-  /** Makes the transfer fail. */
-  canPost = true
+  /** Returns the target's descriptor of a socket. */
+  copySocket = copySocket
   /** The number of ports that were opened, and closed at their source. */
   attempts = 0
   endedAttempts = 0
@@ -58,6 +59,8 @@ export class TwoThreads {
         utilizationOf: () => 0,
         isOverloaded: () => false,
         idleCores: () => 0,
+        nameSocket,
+        copySocket: (name: SocketName) => pair.copySocket(name),
         openPort: (to: number) => pair.#openPort(to)
       }
       const security = isSecured ? { security: securityOf(listener) } : {}
@@ -112,10 +115,9 @@ export class TwoThreads {
   #openPort (to: number): MovePort {
     const { port1, port2 } = new MessageChannel() as unknown as Record<'port1' | 'port2', MovePort>
     const post = port1.postMessage.bind(port1)
-    port1.postMessage = (value, transferList) => {
-      if (!this.canPost) throw new Error('not transferable')
-      post(value, transferList)
-      this.inTransit()
+    port1.postMessage = (message: object) => {
+      post(message)
+      if ('session' in message) this.inTransit()
     }
     this.attempts++
     port1.once('close', () => this.endedAttempts++)
