@@ -3,7 +3,7 @@
  * and its replicas then treat a batch like one that its producer compressed.
  */
 import type { BrokerConfig } from '../base/config/config.ts'
-import { Codec, compress, CompressionError, decompress } from '../record/compression.ts'
+import { Codec, compress, decompress } from '../record/compression.ts'
 import {
   BatchFault,
   baseTimestampOf,
@@ -58,20 +58,14 @@ export function batchCompressor (
       validateBatch(batch, 0, batch.length) !== BatchFault.none || codecOf(batch, 0) === codec || isControl(batch, 0)
     ) return batch
     const payload = batch.subarray(batchHeaderBytes)
-    const records = unpacked(codecOf(batch, 0), payload)
-    if (records === undefined || !scan.read(records, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0))) {
+    try {
+      const records = decompress(codecOf(batch, 0), payload, unpackedBytesMax)
+      if (!scan.read(records, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0))) return batch
+      const packed = compress(codec, records)
+      return packed.length < payload.length ? withRecords(batch, packed, codec) : batch
+    } catch {
+      // Whatever has failed, the partition can judge and store the batch as it came.
       return batch
     }
-    const packed = compress(codec, records)
-    return packed.length < payload.length ? withRecords(batch, packed, codec) : batch
-  }
-}
-
-function unpacked (codec: number, payload: Uint8Array): Uint8Array | undefined {
-  try {
-    return decompress(codec, payload, unpackedBytesMax)
-  } catch (error) {
-    if (error instanceof CompressionError) return undefined
-    throw error
   }
 }

@@ -3,7 +3,7 @@
  * state, and its request and result are plain data, so it can run on another thread.
  */
 import type { Offset, Term } from '../base/domain/ids.ts'
-import { decompress } from '../record/compression.ts'
+import { CompressionError, decompress } from '../record/compression.ts'
 import {
   baseOffsetOf,
   baseTimestampOf,
@@ -190,7 +190,8 @@ function maxRecordTimestamp (batch: Uint8Array, untimedMs: number): number {
     return records.read(payload, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0)) && !records.hasUntimed
       ? records.youngest
       : untimedMs
-  } catch {
+  } catch (error) {
+    if (!(error instanceof CompressionError)) throw error
     return untimedMs
   }
 }

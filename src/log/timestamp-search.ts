@@ -3,6 +3,7 @@
  * owner.
  */
 import type { Offset } from '../base/domain/ids.ts'
+import { CompressionError } from '../record/compression.ts'
 import {
   baseOffsetOf,
   baseTimestampOf,
@@ -16,7 +17,7 @@ import {
   nextOffsetOf,
   recordCountOf
 } from '../record/record-batch.ts'
-import { readRecords } from '../record/records.ts'
+import { readRecords, RecordError } from '../record/records.ts'
 import { readWhole } from '../disk/checked-file.ts'
 import { type Disk, isMissing } from '../disk/disk.ts'
 import { OffsetIndex, segmentSpanMax } from './offset-index.ts'
@@ -267,9 +268,9 @@ function findRecord (
   if (isLogAppendTime(bytes, at)) return whole
   const codec = codecOf(bytes, at)
   const stored = bytes.subarray(at + batchHeaderBytes, at + batchBytesOf(bytes, at))
-  const payload = codec === 0 ? stored : decompress?.(codec, stored)
-  if (payload === undefined) return whole
   try {
+    const payload = codec === 0 ? stored : decompress?.(codec, stored)
+    if (payload === undefined) return whole
     for (const record of readRecords(payload, recordCountOf(bytes, at))) {
       const ownTimestamp = baseTimestampOf(bytes, at) + record.timestampDelta
       // A record without a timestamp takes the batch's largest timestamp, in which the broker has stored the arrival
@@ -280,7 +281,8 @@ function findRecord (
         return { offset, timestamp, leaderEpoch }
       }
     }
-  } catch {
+  } catch (error) {
+    if (!(error instanceof CompressionError || error instanceof RecordError)) throw error
     // The producer is responsible for a batch's content. An unreadable batch is treated as one record at its start.
     return whole
   }

@@ -40,15 +40,6 @@ export class CompressionError extends Error {
 export class UnpackedSizeError extends CompressionError {}
 
 /**
- * Loads the codec's package, if it has one. {@link decompress} reports a failure to do so as malformed input.
- * @throws if the package cannot be loaded
- */
-export function loadCodec (codec: number): void {
-  if (codec === Codec.snappy) loadSnappy()
-  else if (codec === Codec.lz4) loadLz4()
-}
-
-/**
  * Returns the compressed bytes: a gzip stream, a raw snappy block, an LZ4 frame with independent blocks, or a zstd
  * frame. With `none` it returns the input itself.
  */
@@ -74,6 +65,7 @@ export function compress (codec: Codec, bytes: Uint8Array): Uint8Array {
  * @param bytesMax  the maximum decompressed size
  * @throws UnpackedSizeError  the result would exceed `bytesMax`
  * @throws CompressionError  the codec is unknown or the input is malformed
+ * @throws Error  any other failure, such as a lack of memory. It says nothing about the input, and a retry may succeed.
  */
 export function decompress (codec: number, bytes: Uint8Array, bytesMax: number): Uint8Array {
   // zlib requires a limit of at least 1.
@@ -98,13 +90,21 @@ export function decompress (codec: number, bytes: Uint8Array, bytesMax: number):
         break
     }
   } catch (error) {
-    if (error instanceof CompressionError) throw error
-    const { code, message } = error as NodeJS.ErrnoException
-    throw new (code === 'ERR_BUFFER_TOO_LARGE' ? UnpackedSizeError : CompressionError)(`codec ${codec}: ${message}`)
+    const { code = '', message } = error as NodeJS.ErrnoException
+    if (code === 'ERR_BUFFER_TOO_LARGE') throw new UnpackedSizeError(`codec ${codec}: ${message}`)
+    throw isFormatError(code, message) ? new CompressionError(`codec ${codec}: ${message}`) : error
   }
   if (content === undefined) throw new CompressionError(`codec ${codec} is unknown`)
   expectAtMost(bytesMax, content.length)
   return content
+}
+
+/** Whether a library's error blames the input, so that every further attempt would fail too. */
+function isFormatError (code: string, message: string): boolean {
+  // The native packages have one code for everything. LZ4 names a format error in camel case, as in `BlockTooBig`.
+  return code === 'GenericFailure'
+    ? /^(snappy: |[A-Z][a-z]+[A-Z]|failed to fill whole buffer)/.test(message)
+    : /^(Z_DATA_ERROR|Z_BUF_ERROR|Z_NEED_DICT|ZSTD_error_(?!memory_allocation))/.test(code)
 }
 
 /**
@@ -120,8 +120,8 @@ function unsnap (bytes: Uint8Array, bytesMax: number): Uint8Array {
   const parts: Uint8Array[] = []
   let left = bytesMax
   for (let at = xerialHeaderBytes; at < bytes.length;) {
-    const end = at + 4 + view.getInt32(at)
-    if (end < at + 4 || end > bytes.length) throw new CompressionError('a snappy block is longer than its stream')
+    const end = at + 4 + wordAt(view, at, false)
+    if (end > bytes.length) throw new CompressionError('a snappy block is longer than its stream')
     const part = unsnapBlock(bytes.subarray(at + 4, end), left)
     parts.push(part)
     left -= part.length
@@ -162,13 +162,13 @@ function unlz4 (frame: Uint8Array, bytesMax: number): Uint8Array {
  */
 function lz4ContentBytes (frame: Uint8Array, bytesMax: number): number {
   const view = viewOf(frame)
-  if (view.getUint32(0, true) !== lz4Magic) throw new CompressionError('not an LZ4 frame')
-  const flags = view.getUint8(4)
+  if (wordAt(view, 0, true) !== lz4Magic) throw new CompressionError('not an LZ4 frame')
+  const flags = frame[4] ?? 0
   const hasBlockChecksum = (flags & 0x10) !== 0
   let at = 7 + ((flags & 0x08) !== 0 ? 8 : 0) + ((flags & 0x01) !== 0 ? 4 : 0)
   let total = 0
   while (total <= bytesMax) {
-    const word = view.getUint32(at, true)
+    const word = wordAt(view, at, true)
     if (word === 0) break
     const end = at + 4 + (word & 0x7fffffff)
     if (end > frame.length) throw new CompressionError('an LZ4 block is longer than its frame')
@@ -210,6 +210,11 @@ function lz4BlockBytes (frame: Uint8Array, start: number, end: number, bytesMax:
 
 function expectAtMost (bytesMax: number, bytes: number): void {
   if (bytes > bytesMax) throw new UnpackedSizeError(`the data decompresses to more than ${bytesMax} bytes`)
+}
+
+function wordAt (view: DataView, at: number, isLittleEndian: boolean): number {
+  if (at + 4 > view.byteLength) throw new CompressionError('the compressed data ends too early')
+  return view.getUint32(at, isLittleEndian)
 }
 
 function viewOf (bytes: Uint8Array): DataView {

@@ -7,7 +7,7 @@
  *  thinned            1   2         still covers 0 to 3, so that batches have the same bounds on every replica
  * ```
  */
-import { type Codec, compress, CompressionError, decompress, loadCodec } from './compression.ts'
+import { type Codec, compress, CompressionError, decompress } from './compression.ts'
 import {
   baseTimestampOf,
   batchBytesOf,
@@ -48,13 +48,12 @@ export class KeyedRecords {
   /**
    * Opens a data batch, which is borrowed until the next call.
    * @returns false if its records cannot be read, or their offsets do not ascend within the batch
-   * @throws if the codec cannot be loaded
+   * @throws if the failure may pass. A batch that is unreadable in one round only would keep a value whose tombstone a
+   *   later round purges.
    */
   open (batch: Uint8Array): boolean {
     const stored = batch.subarray(batchHeaderBytes, batchBytesOf(batch, 0))
     const codec = codecOf(batch, 0)
-    // A batch must not be unreadable in one round only: it would keep a value whose tombstone a later round purges.
-    loadCodec(codec)
     try {
       const payload = codec === 0 ? stored : decompress(codec, stored, unpackedBytesMax)
       this.#batch = batch

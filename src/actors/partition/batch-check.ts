@@ -171,6 +171,7 @@ export class BatchCheck {
         baseTimestampOf(batch, 0)
       )
     } catch (error) {
+      if (!(error instanceof CompressionError)) throw error
       if (error instanceof UnpackedSizeError) return this.#checkUnopened(batch, count, limits, now)
     }
     this.#unopenedNext = isValid ? Math.min(unopenedMax, this.#unopenedNext * 2 + 1) : 0

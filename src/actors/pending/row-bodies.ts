@@ -97,12 +97,21 @@ function takeBodies (read: Uint8Array, parts: readonly Part[], { bodies }: RowBo
   for (const { index, start, bytes, packed } of parts) {
     let body: Uint8Array | undefined = read.subarray(start, start + bytes)
     if (packed !== undefined) {
-      if (start !== packStart) unpacked = unpack(body, packed.codec, packed.bodyBytes)
+      if (start !== packStart) unpacked = bodiesOf(body, packed)
       packStart = start
       // The body is copied, so that it does not keep its whole pack in memory.
       body = unpacked[packed.index] && Buffer.from(unpacked[packed.index]!)
     }
     if (body !== undefined && isBody(body)) bodies[index] = body
+  }
+}
+
+/** A lack of memory is handled like a failed read: the rows stay as they are, and are read again later. */
+function bodiesOf (pack: Uint8Array, { codec, bodyBytes }: Packed): Uint8Array[] {
+  try {
+    return unpack(pack, codec, bodyBytes)
+  } catch {
+    return []
   }
 }
 

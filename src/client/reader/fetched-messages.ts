@@ -67,12 +67,14 @@ export interface DamagedBatch {
  *
  * @param onDamage  called for each batch with damaged records, which is then skipped
  * @param isWanted  gets the decompressed records of each batch, and can spare the work of decoding them
+ * @param onFailure  called before any other error is thrown, after which the generator looks as if it were complete
  * @throws RecordError or CompressionError for a damaged batch if there is no `onDamage`
  */
 export function* messagesIn (
   { bytes, offset: start, end }: FetchedBatches,
   onDamage?: (batch: DamagedBatch) => void,
-  isWanted?: (records: Uint8Array) => boolean
+  isWanted?: (records: Uint8Array) => boolean,
+  onFailure?: (error: unknown) => void
 ): Generator<ReceivedMessage> {
   for (const at of batchesIn(bytes)) {
     if (isControl(bytes, at)) continue
@@ -96,7 +98,9 @@ export function* messagesIn (
         yield { offset, timestamp: appendTime ?? baseTimestamp + timestampDelta, key, value, headers }
       }
     } catch (error) {
-      if (onDamage === undefined || !(error instanceof RecordError || error instanceof CompressionError)) throw error
+      const isDamage = error instanceof RecordError || error instanceof CompressionError
+      if (!isDamage) onFailure?.(error)
+      if (!isDamage || onDamage === undefined) throw error
       onDamage({ first: base, last: nextOffsetOf(bytes, at) - 1, reason: error.message })
     }
   }

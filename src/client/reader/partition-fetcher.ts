@@ -431,7 +431,9 @@ export class PartitionFetcher {
       behindMs: systemClock.wallMs() - atEndMs,
       messages: messagesIn(
         { partition: source.partition, offset, end: source.end, bytes },
-        damage => this.#reportDamage(source, damage)
+        damage => this.#reportDamage(source, damage),
+        undefined,
+        error => this.fail(error)
       )
     })
     this.#wake()

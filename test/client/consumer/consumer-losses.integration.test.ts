@@ -2,8 +2,10 @@
 import t from 'tap'
 import { createPartitions } from '../../../src/protocol/apis/create-partitions.ts'
 import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
-import { frameBatch } from '../../../src/record/records.ts'
+import { Codec, compress } from '../../../src/record/compression.ts'
+import { encodeRecords, frameBatch } from '../../../src/record/records.ts'
 import { append, createTopic, deleteTopic, whenLed } from '../../broker/requests.ts'
+import { failOnce, noMemory } from '../../record/failing-codec.ts'
 import { until } from '../../until.ts'
 import { committedBy, group, numbers, openNumbers, put, valuesOf } from '../consumer-kit.ts'
 
@@ -58,6 +60,22 @@ t.test('a batch that cannot be read is named, and nothing behind it is given out
     { code: 'CORRUPT_MESSAGE' }
   )
   t.same(seen, ['0'], 'what is before it is done once')
+})
+
+t.test('a batch that cannot be decompressed for a moment is neither called corrupt nor skipped', async t => {
+  const { client, raw } = await openNumbers(t, 1)
+  const records = [{ value: '0' }]
+  const input = { records, attributes: Codec.gzip, timestamp: Date.now() }
+  await append(raw, 'numbers', 0, frameBatch(input, compress(Codec.gzip, encodeRecords(records))))
+  await put(raw, ['1'])
+  const [seen, told]: [string[], unknown[]] = [[], []]
+  const consumer = client.consumer({ ...group, onError: error => told.push(error) })
+  failOnce(t, Codec.gzip)
+  await consumer.forEach(({ value }) => {
+    seen.push(String(value))
+    if (seen.includes('1')) consumer.close()
+  })
+  t.same([seen, told], [['0', '1'], [noMemory]])
 })
 
 t.test('a topic that is deleted holds up no other, and one of its name is read from its beginning', async t => {

@@ -1,0 +1,28 @@
+/** Makes the library of a codec fail as it does when memory is short. */
+import { createRequire } from 'node:module'
+import type { Test } from 'tap'
+import { Codec } from '../../src/record/compression.ts'
+
+const libraries = {
+  [Codec.gzip]: ['node:zlib', 'gunzipSync'],
+  [Codec.snappy]: ['snappy', 'uncompressSync'],
+  [Codec.lz4]: ['lz4-napi', 'decompressFrameSync'],
+  [Codec.zstd]: ['node:zlib', 'zstdDecompressSync']
+} as const
+
+export const noMemory = new RangeError('Array buffer allocation failed')
+
+/** The next decompression on this thread throws `error`. */
+export function failOnce (t: Test, codec: keyof typeof libraries, error: Error = noMemory): void {
+  const [name, method] = libraries[codec]
+  const library = createRequire(import.meta.url)(name) as Record<string, unknown>
+  const real = library[method]
+  const restore = (): void => {
+    library[method] = real
+  }
+  t.teardown(restore)
+  library[method] = () => {
+    restore()
+    throw error
+  }
+}
