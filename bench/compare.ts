@@ -1,7 +1,7 @@
 /**
  * `npx node bench/compare.ts [COMMIT --rounds N --rows one-record,batches --servers this,control]`: the CPU that
- * produce requests, jobs and delayed messages cost this checkout, divided by what they cost an earlier commit (left
- * out: the newest). It tells a change of a few percent also on a busy machine:
+ * produce and fetch requests, jobs and delayed messages cost this checkout, divided by what they cost an earlier commit
+ * (left out: the newest). It tells a change of a few percent also on a busy machine:
  *
  * - All brokers run at the same time and take short turns under load, so each of them has the same good and bad
  *   moments.
@@ -14,6 +14,7 @@ import { checkOut } from './earlier-commit.ts'
 import { benchOptions, figure, median, wants } from './harness.ts'
 import { runAppends } from './loads/append.ts'
 import { Client } from './loads/client.ts'
+import { fetchTurn } from './loads/fetch-turns.ts'
 import { KafkaAppend, OffsetLedger } from './loads/kafka-append.ts'
 import { delayedTurn, jobBatchesTurn, jobsTurn } from './loads/pending-turns.ts'
 import { dataFolder, startRingmq, type Subject } from './subjects.ts'
@@ -45,6 +46,10 @@ const loads: readonly Load[] = [
 ]
 const rows: readonly Row[] = [
   ...loads.map((load): Row => ({ name: load.name, turn: async (broker, topic) => await runTurn(broker, load, topic) })),
+  ...[
+    { name: 'small-fetches', recordsPerBatch: 1, batches: 200, maxBytes: 1500 },
+    { name: 'large-fetches', recordsPerBatch: 15, batches: 600, maxBytes: 1 << 20 }
+  ].map((turn): Row => ({ name: turn.name, turn: async broker => await fetchTurn(broker, turn) })),
   { name: 'jobs', turn: async broker => await jobsTurn(broker, broker.jobsPort) },
   { name: 'job-batches', turn: jobBatchesTurn },
   { name: 'delayed', turn: delayedTurn }

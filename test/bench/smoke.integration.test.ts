@@ -98,6 +98,11 @@ t.test('compaction', async t => {
   t.equal(stdout.match(/ CPU s .*; the table is right$/gm)?.length, 2)
 })
 
+t.test('a consumer behind delayed messages', async t => {
+  const args = [join('bench', 'delayed', 'behind.ts'), '--smoke']
+  t.match((await runProgram(process.execPath, args, { withinMs: 300_000 })).stdout, /^\| 1 (\| [\d.,]+ ){3}\|$/m)
+})
+
 t.test('compare', { skip: !existsSync('.git') && 'there are no commits to compare with' }, async t => {
   const { stdout } = await runProgram(process.execPath, [join('bench', 'compare.ts'), '--smoke'], { withinMs: 300_000 })
   t.match(stdout, /^\| one-record (\| [^|]+){5}\|\n\| batches (\| [^|]+){5}\|$/m)
