@@ -1,13 +1,10 @@
 /** How clients see a log that ends in hidden batches, such as delayed messages that are not due yet. */
 import t from 'tap'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
-import { ControlType } from '../../src/record/control-types.ts'
-import { hiddenTypeOf } from '../../src/record/hidden-batch.ts'
-import { baseOffsetOf, nextOffsetOf } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { until } from '../until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
-import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, recordsIn } from './requests.ts'
+import { append, batchOf, createTopic, fetchFrom, offsetAt, partitionsOf, recordsIn, whenLed } from './requests.ts'
 
 t.setTimeout(600_000)
 
@@ -34,13 +31,10 @@ for (const [where, threads] of [['in memory', undefined], ['of another thread', 
     await put(delayed)
     for (const [offset, maxWaitMs] of [[0, 0], [1, 10], [3, 0]] as const) {
       const { records, highWatermark } = await read(offset, maxWaitMs)
-      t.same(
-        [hiddenTypeOf(records!, 0), baseOffsetOf(records!, 0), nextOffsetOf(records!, 0), highWatermark],
-        [ControlType.filler, offset, 4, 4]
-      )
+      t.same([records!.length, highWatermark], [0, offset])
     }
     t.equal((await read(4)).records!.length, 0)
-    t.match(await offsetAt(client, 'orders', -1), { offset: 4 })
+    t.match(await offsetAt(client, 'orders', -1), { offset: 0 })
     t.match(await offsetAt(client, 'orders', 0), { offset: -1 }, 'no message is that young')
     t.equal(waiting.inFlight, 1)
     await put(batchOf(['now']))
@@ -50,3 +44,51 @@ for (const [where, threads] of [['in memory', undefined], ['of another thread', 
     t.match(await offsetAt(client, 'orders', 0), { offset: 4 })
   })
 }
+
+t.test('after a restart, a fetch that does not wait gets the message behind many segments of hidden batches', async t => {
+  const options = { dataDir: await temporaryFolder(t), threads: 2 }
+  const first = await openBroker(t, options)
+  const writer = await openClient(t, first)
+  await createTopic(writer, 'orders', 2, { 'ringmq.delay': 'true', 'segment.bytes': String(1 << 20) })
+  await whenLed(writer, 'orders')
+  const value = 'x'.repeat(600_000)
+  const large = buildBatch({ records: [{ value, headers: [{ key: 'ringmq-delay-ms', value: '3600000' }] }] })
+  for (const partition of [0, 1]) {
+    for (const batch of [large, large, large, large, batchOf(['now'], { timestamp: Date.now() })]) {
+      await until(async () => (await append(writer, 'orders', partition, batch)).errorCode === ErrorCode.NONE)
+    }
+  }
+  await first.close()
+  const client = await openClient(t, await openBroker(t, options))
+  await whenLed(client, 'orders')
+  // The partitions run on different threads.
+  for (const partition of [0, 1]) {
+    const response = await fetchFrom(client, [{ topic: 'orders', partition, bytes: 1 }])
+    t.same(recordsIn(response.topics[0]!.partitions[0]!.records), [{ offset: 4, value: 'now' }])
+  }
+})
+
+t.test('a batch of duplicates moves neither the end offset nor a consumer', async t => {
+  const client = await openClient(t, await openBroker(t))
+  await createTopic(client, 'orders', 1, { 'ringmq.dedup': 'content' })
+  await whenLed(client, 'orders')
+  for (const baseSequence of [0, 1]) {
+    const batch = batchOf(['same'], { producerId: 7, producerEpoch: 0, baseSequence, timestamp: Date.now() })
+    t.has(await append(client, 'orders', 0, batch), { errorCode: ErrorCode.NONE })
+  }
+  const { records, highWatermark } = (await fetchFrom(client, [{ topic: 'orders', offset: 1 }])).topics[0]!
+    .partitions[0]!
+  t.same([records!.length, highWatermark], [0, 1])
+})
+
+t.test('a fetch does not wait for minBytes in a segment that has a successor with records', async t => {
+  const client = await openClient(t, await openBroker(t))
+  await createTopic(client, 'orders', 1, { 'segment.bytes': String(1 << 20) })
+  await whenLed(client, 'orders')
+  for (let i = 0; i < 2; i++) {
+    await append(client, 'orders', 0, batchOf(['x'.repeat(600_000)], { timestamp: Date.now() }))
+  }
+  const fetching = fetchFrom(client, [{ topic: 'orders' }], { minBytes: 1 << 20, maxWaitMs: 300_000 })
+  await until(() => client.inFlight === 0)
+  t.equal(recordsIn((await fetching).topics[0]!.partitions[0]!.records).length, 1)
+})

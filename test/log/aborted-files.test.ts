@@ -3,8 +3,6 @@ import t from 'tap'
 import type { Offset } from '../../src/base/domain/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
-import { ControlType } from '../../src/record/control-types.ts'
-import { hiddenTypeOf } from '../../src/record/hidden-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { markerBatch } from '../../src/record/transaction-marker.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
@@ -43,7 +41,7 @@ async function setUp (): Promise<
   const read = async (reader: SegmentReader, from = 0): Promise<number[]> => {
     const plan = host.log.read(from as Offset, 1 << 20, host.log.highWatermark, null)!
     const batches = splitBatches(await readPlan(reader, directory, plan, 1 << 20))
-    return batches.filter(({ bytes }) => hiddenTypeOf(bytes, 0) !== ControlType.filler).map(({ base }) => base)
+    return batches.map(({ base }) => base)
   }
   return { disk, host, read }
 }

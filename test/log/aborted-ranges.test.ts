@@ -6,14 +6,14 @@ import { AbortedRanges } from '../../src/log/aborted-ranges.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
 import { ControlType } from '../../src/record/control-types.ts'
-import { frameHidden, hiddenTypeOf, hiddenValueStart } from '../../src/record/hidden-batch.ts'
+import { frameHidden, hiddenValueStart } from '../../src/record/hidden-batch.ts'
 import { leaderEpochOf } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import fc from '../properties.ts'
 import { Draws } from '../sim/models/draws.ts'
 import { testSeeds } from '../seeds.ts'
-import { batchOf, type BatchSeen, LogHost, readPlan, splitBatches } from './kit.ts'
+import { batchOf, type BatchSeen, isAbortMarker, LogHost, readOnce, readPlan, splitBatches } from './kit.ts'
 
 const directory = '/data/topics/t-0'
 const producers = 3
@@ -107,8 +107,6 @@ interface Row {
   isFor: boolean
 }
 
-const isFiller = ({ bytes }: BatchSeen): boolean => hiddenTypeOf(bytes, 0) === ControlType.filler
-
 t.test('from every offset a reader gets all that was committed, in order, and comes to the stable end', async () =>
   await fc.assert(
     fc.asyncProperty(
@@ -135,25 +133,22 @@ t.test('from every offset a reader gets all that was committed, in order, and co
           host = await LogHost.open(input)
         }
         const reader = new SegmentReader({ disk })
-        const end = log.lastStableOffset
+        const end = await host.log.findVisibleEnd(log.lastStableOffset as Offset)
         const isFor = log.rows.filter(row => row.isFor && row.next <= end)
         for (const { base: from } of log.rows) {
           const seen: BatchSeen[] = []
           for (let offset = from; offset < end;) {
             const plan = host.log.read(offset as Offset, maxBytes, end as Offset, log.abortedIn(offset, end))!
-            const batches = splitBatches(plan.memory?.slice() ?? await readPlan(reader, directory, plan, maxBytes))
-            const last = batches.at(-1)
-            if (last === undefined || last.next <= offset || last.next > end) {
-              throw new Error(`no way on from ${offset}`)
-            }
-            if (batches.some(isFiller)) {
-              const isRight = batches.length === 1 && last.base === offset &&
-                leaderEpochOf(last.bytes, 0) === 1 + log.rows.findIndex(({ next }) => next === last.next)
-              if (!isRight || isFor.some(({ base, next }) => base < last.next && next > offset)) {
-                throw new Error(`a wrong filler from ${offset} to ${last.next}`)
-              }
-            } else seen.push(...batches)
-            offset = last.next
+            const { batches, next = offset } = await readOnce(reader, directory, plan, maxBytes)
+            if (next <= offset || next > end) throw new Error(`no way on from ${offset}`)
+            const marker = batches.find(isAbortMarker)
+            if (marker === undefined) seen.push(...batches)
+            else if (
+              batches.length > 1 ||
+              leaderEpochOf(marker.bytes, 0) !== 1 + log.rows.findIndex(({ next }) => next === marker.next)
+            ) throw new Error(`a wrong marker at ${marker.base}`)
+            if (next === end && batches.at(-1)?.next !== end) throw new Error('the client does not reach the end')
+            offset = next
           }
           const expected = isFor.filter(({ next }) => next > from)
           if (seen.map(({ base }) => base).join() !== expected.map(({ base }) => base).join()) {
@@ -167,7 +162,7 @@ t.test('from every offset a reader gets all that was committed, in order, and co
     { numRuns: 100 }
   ))
 
-t.test('a read ends with a filler after 4 MiB of aborted batches, of which it reads the headers only', async t => {
+t.test('a read ends with a marker after 4 MiB of aborted batches, of which it reads the headers only', async t => {
   const disk = new FaultyDisk()
   const host = await LogHost.open({ directory, disk, pool: new BlockPool(4096, 1024) })
   for (let i = 0; i < 100; i++) host.append(written(1, 1, 100_000))

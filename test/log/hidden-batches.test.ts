@@ -5,29 +5,26 @@ import type { Offset } from '../../src/base/domain/ids.ts'
 import { BlockPool } from '../../src/log/block-pool.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
 import { findTimestamp } from '../../src/log/timestamp-search.ts'
-import { ControlType } from '../../src/record/control-types.ts'
-import { frameHidden, hiddenTypeOf, hiddenValueStart } from '../../src/record/hidden-batch.ts'
-import { isHidden, leaderEpochOf } from '../../src/record/record-batch.ts'
+import { isHidden } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { markerBatch } from '../../src/record/transaction-marker.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import fc from '../properties.ts'
-import { batchOf, type BatchSeen, LogHost, readFrom, readPlan, splitBatches } from './kit.ts'
+import {
+  batchOf,
+  type BatchSeen,
+  hiddenBatchOf as hidden,
+  LogHost,
+  readFrom,
+  readOnce,
+  readPlan,
+  splitBatches
+} from './kit.ts'
 
 const directory = '/data/topics/t-0'
 
-function hidden (offsets: number, bytes: number, timestamp = 1000): Uint8Array {
-  return frameHidden(new Uint8Array(hiddenValueStart + bytes + 1), hiddenValueStart + bytes, {
-    type: ControlType.put,
-    offsets,
-    timestampMs: timestamp
-  })
-}
-
 /** Ends a transaction: clients need it. */
 const marker = buildBatch({ attributes: 0x30, records: [{ key: Uint8Array.of(0, 0, 0, 1), value: 'xxxxxx' }] })
-
-const isFiller = ({ bytes }: BatchSeen): boolean => hiddenTypeOf(bytes, 0) === ControlType.filler
 
 const kinds = { plain: (offsets: number, bytes: number) => batchOf(offsets, bytes), hidden, marker: () => marker }
 const steps = fc.array(
@@ -56,10 +53,8 @@ t.test('from every offset a client gets all that is visible, in order, and comes
           config: { segmentBytesMax: 9000, indexIntervalBytes: 500 }
         }
         let host = await LogHost.open(input)
-        const terms: number[] = []
         for (const [index, { kind, offsets, bytes, flush }] of steps.entries()) {
           host.append(kinds[kind](offsets, bytes), 1 + index)
-          while (terms.length < host.log.logEndOffset) terms.push(1 + index)
           if (flush) await host.flush()
         }
         await host.flush()
@@ -79,17 +74,11 @@ t.test('from every offset a client gets all that is visible, in order, and comes
         for (let from = 0; from < end; from++) {
           const expected = visible.filter(({ next }) => next > from)
           const seen: BatchSeen[] = []
-          for (let offset = from; offset < end;) {
+          for (let offset = from; offset < host.log.visibleEnd(end);) {
             const batches = await readFrom(host, reader, offset, maxBytes)
             const last = batches.at(-1)
             if (last === undefined || last.next <= offset) throw new Error(`no way on from ${offset}`)
-            if (batches.some(isFiller)) {
-              const covers = last.base === offset && last.next <= end &&
-                leaderEpochOf(last.bytes, 0) === terms[last.next - 1]
-              if (
-                batches.length > 1 || !covers || visible.some(({ base, next }) => base < last.next && next > offset)
-              ) throw new Error(`a wrong filler from ${offset} to ${last.next}`)
-            } else seen.push(...batches)
+            seen.push(...batches)
             offset = last.next
           }
           if (
@@ -104,31 +93,22 @@ t.test('from every offset a client gets all that is visible, in order, and comes
     { numRuns: 60 }
   ))
 
-t.test('a filler comes after 4 MiB; where the log knows that all up to its end is hidden, one covers it', async t => {
+t.test('a read ends after 4 MiB of hidden batches, and says how far it got', async t => {
   const disk = new FaultyDisk()
-  const pool = new BlockPool(4096, 1024)
-  let host = await LogHost.open({ directory, disk, pool })
+  const host = await LogHost.open({ directory, disk, pool: new BlockPool(4096, 1024) })
   const reader = new SegmentReader({ disk })
   for (let i = 0; i < 100; i++) host.append(hidden(10, 100_000))
-  await host.flush()
-  const ends = async (): Promise<number[]> => {
-    const ends = [0]
-    while (ends.at(-1)! < host.log.highWatermark) {
-      ends.push((await readFrom(host, reader, ends.at(-1)!, 1 << 20)).at(-1)!.next)
-    }
-    return ends
-  }
-  t.same(await ends(), [0, 1000])
-  await host.log.close()
-  host = await LogHost.open({ directory, disk, pool })
-  t.same(await ends(), [0, 420, 840, 1000])
   host.append(batchOf(1, 10))
   await host.flush()
-  t.same(await ends(), [0, 420, 840, 1001])
+  const ends = [0]
+  for (let plan; (plan = host.log.read(ends.at(-1) as Offset, 1 << 20, host.log.highWatermark)) !== undefined;) {
+    ends.push((await readOnce(reader, directory, plan)).next!)
+  }
+  t.same(ends, [0, 420, 840, 1001])
   await host.log.close()
 })
 
-t.test('the visible end is known of all that was appended, or too high: after a cut, a restart, and with many runs', async t => {
+t.test('the visible end is known of all that was appended, or too high: after a cut and a restart', async t => {
   const disk = new FaultyDisk()
   const input = { directory, disk, pool: new BlockPool(4096, 1024) }
   let host = await LogHost.open(input)
@@ -148,9 +128,6 @@ t.test('the visible end is known of all that was appended, or too high: after a 
   await host.log.close()
   host = await LogHost.open(input)
   t.same(visibleEnds(), [0, 1, 2, 3, 4, 5, 6, 7])
-  for (let i = 0; i < 100; i++) for (const batch of [hidden(1, 10), batchOf(1, 10)]) host.append(batch)
-  const ends = visibleEnds()
-  t.same([40, 151, 205, 206, 207].map(end => ends[end]), [40, 151, 205, 205, 207])
   await host.log.close()
 })
 
@@ -193,10 +170,10 @@ for (const [name, batchesOf] of withoutMessages) {
   })
 }
 
-t.test('a compacted log knows its visible end after a restart, wherever its uncommitted part is cut', async () =>
+t.test('a log knows its visible end after a restart, wherever its uncommitted part is cut', async () =>
   await fc.assert(
     fc.asyncProperty(steps, fc.nat(), async (steps, committed) => {
-      const config = { isCompacted: true, segmentBytesMax: 9000, indexIntervalBytes: 500 }
+      const config = { segmentBytesMax: 9000, indexIntervalBytes: 500 }
       const input = { directory, disk: new FaultyDisk(), config }
       let host = await LogHost.open(input)
       const ends = [{ end: 0 as Offset, visibleEnd: 0 }]

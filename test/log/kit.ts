@@ -18,6 +18,9 @@ import {
 import type { Cleaner } from '../../src/log/round.ts'
 import type { SegmentReader } from '../../src/log/segment-reader.ts'
 import type { Disk, DiskFile } from '../../src/disk/disk.ts'
+import { type ReadLease, unpooledLease } from '../../src/log/read-buffers.ts'
+import { ControlType } from '../../src/record/control-types.ts'
+import { controlTypeOf, frameHidden, hiddenValueStart } from '../../src/record/hidden-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import {
   batchBytesOf,
@@ -212,6 +215,37 @@ export function readPlan (
   })
 }
 
+/** Returns a hidden batch that covers this many offsets. */
+export function hiddenBatchOf (offsets: number, bytes: number, timestampMs = 1000): Uint8Array {
+  const frame = { type: ControlType.put, offsets, timestampMs }
+  return frameHidden(new Uint8Array(hiddenValueStart + bytes + 1), hiddenValueStart + bytes, frame)
+}
+
+export const isAbortMarker = ({ bytes }: BatchSeen): boolean => controlTypeOf(bytes, 0) === ControlType.abort
+
+/** Returns the batches of one read, and the offset at which the next read begins. */
+export async function readOnce (
+  reader: SegmentReader,
+  directory: string,
+  plan: ReadPlan,
+  maxBytes = 1 << 20
+): Promise<{ batches: BatchSeen[], next: number | undefined }> {
+  const lease = plan.memory !== undefined
+    ? unpooledLease(plan.memory)
+    : await new Promise<ReadLease | undefined>((resolve, reject) => {
+      reader.read(
+        directory,
+        plan,
+        maxBytes,
+        true,
+        (error, lease) => error === undefined ? resolve(lease) : reject(error)
+      )
+    })
+  const batches = splitBatches(new Uint8Array(lease?.bytes ?? []))
+  lease?.release()
+  return { batches, next: lease?.passed?.end ?? batches.at(-1)?.next }
+}
+
 /** Reads from memory or file, as a partition and a connection would together. */
 export async function readFrom (
   host: LogHost,
@@ -222,9 +256,8 @@ export async function readFrom (
 ): Promise<BatchSeen[]> {
   const plan = host.log.read(offset as Offset, maxBytes, end as Offset)
   if (plan === undefined) return []
-  return splitBatches(
-    plan.memory !== undefined ? plan.memory.slice() : await readPlan(reader, host.log.directory, plan, maxBytes)
-  )
+  const { batches, next } = await readOnce(reader, host.log.directory, plan, maxBytes)
+  return batches.length > 0 || next === undefined ? batches : await readFrom(host, reader, next, maxBytes, end)
 }
 
 export async function readAll (
@@ -234,7 +267,7 @@ export async function readAll (
   maxBytes = 1 << 20
 ): Promise<BatchSeen[]> {
   const all: BatchSeen[] = []
-  for (let offset = from; offset < host.log.highWatermark;) {
+  for (let offset = from; offset < host.log.visibleEnd(host.log.highWatermark);) {
     const batches = await readFrom(host, reader, offset, maxBytes)
     if (batches.length === 0) throw new Error(`nothing at offset ${offset}`)
     all.push(...batches)

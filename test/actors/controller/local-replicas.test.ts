@@ -161,13 +161,14 @@ t.test('what is placed is told to the links, and what is meant to the partition'
   s.asks(out => s.replicas.placed(placed(1, 0), out))
   t.same(s.told, [
     { to: links, kind: 'raft-groups-changed', placed: [{ group: `${topicId(1)}-0`, actor: 100 }], removed: [] },
+    { to: 100, kind: 'partition-configured', config: {}, featureLevel: 1 },
     { to: 100, kind: 'partition-assigned', voters: [1, 2], generation: 0, settled: true, certain: true },
     { to: 100, kind: 'announce-leader' }
   ])
   t.equal(s.replicas.actorOf(topicId(1), 0), 100)
   t.same(s.replicas.raftGroups(), [{ group: `${topicId(1)}-0`, actor: 100 }])
   s.asks(() => s.apply(moved(1, 0, 2, 1)))
-  t.match(s.told.filter(({ to }) => to === 100), [{ kind: 'partition-assigned', voters: [2, 1], generation: 1 }])
+  t.match(s.told.findLast(({ to }) => to === 100), { kind: 'partition-assigned', voters: [2, 1], generation: 1 })
   t.same(s.asks(() => s.apply(moved(1, 0, 2))), ['stop 1: 0'])
   t.match(s.told, [{ to: links, removed: [`${topicId(1)}-0`] }])
   t.same(s.replicas.raftGroups(), [])

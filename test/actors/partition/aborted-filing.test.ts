@@ -6,11 +6,9 @@ import t from 'tap'
 import { filingPace } from '../../../src/actors/partition/aborted-filing.ts'
 import type { ReadPlan } from '../../../src/log/read-plan.ts'
 import { SegmentReader } from '../../../src/log/segment-reader.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
-import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { markerBatch } from '../../../src/record/transaction-marker.ts'
-import { readPlan, splitBatches } from '../../log/kit.ts'
+import { isAbortMarker, readOnce } from '../../log/kit.ts'
 import { directory } from '../../replica/kit.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
@@ -45,11 +43,9 @@ class Kit extends PartitionCluster {
     for (let offset = 0;;) {
       const { plan } = this.fetch(node, offset, { committedOnly: true, replicaOk: true }) as { plan: ReadPlan | null }
       if (plan === null) return seen
-      const batches = splitBatches(
-        await this.within(readPlan(reader, directory, { ...plan, memory: undefined }, 1 << 20))
-      )
-      seen.push(...batches.filter(({ bytes }) => hiddenTypeOf(bytes, 0) !== ControlType.filler).map(({ base }) => base))
-      offset = batches.at(-1)!.next
+      const { batches, next } = await this.within(readOnce(reader, directory, { ...plan, memory: undefined }))
+      seen.push(...batches.filter(batch => !isAbortMarker(batch)).map(({ base }) => base))
+      offset = next!
     }
   }
 

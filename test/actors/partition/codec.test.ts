@@ -23,7 +23,8 @@ const fetch = {
   beyond: -1,
   lastFetchedEpoch: -1,
   replicaOk: false,
-  committedOnly: false
+  committedOnly: false,
+  passed: undefined
 }
 const fetched = {
   kind: 'fetched',
@@ -50,6 +51,8 @@ const plan = {
 
 t.test('a fetch', async t => {
   t.strictSame(through(fetch), fetch)
+  const continued = { ...fetch, passed: { hiddenFrom: 2 ** 40, end: 2 ** 41, term: 3 } }
+  t.strictSame(through(continued), continued)
   t.strictSame(through({ ...fetch, lastFetchedEpoch: 4, replicaOk: true }), {
     ...fetch,
     lastFetchedEpoch: 4,
@@ -70,9 +73,9 @@ t.test('its answer', async t => {
   for (const landmark of [0, 70_000]) {
     t.strictSame(through({ ...fetched, plan: { ...plan, landmark } }), { ...fetched, plan: { ...plan, landmark } })
   }
-  t.strictSame(through({ ...fetched, plan: { ...plan, fillerTerm: 0 } }), {
+  t.strictSame(through({ ...fetched, plan: { ...plan, continues: true, fillerTerm: 0 } }), {
     ...fetched,
-    plan: { ...plan, fillerTerm: 0 }
+    plan: { ...plan, continues: true, fillerTerm: 0 }
   })
   t.strictSame(through({ ...fetched, plan: { ...plan, hot: false, indexed: true, memory: new Uint8Array(5) } }), {
     ...fetched,

@@ -4,11 +4,9 @@ import { offsetQuery } from '../../../src/actors/partition/messages.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import type { ReadPlan } from '../../../src/log/read-plan.ts'
 import { SegmentReader } from '../../../src/log/segment-reader.ts'
-import { ControlType } from '../../../src/record/control-types.ts'
-import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { markerBatch } from '../../../src/record/transaction-marker.ts'
-import { type BatchSeen, readPlan, splitBatches } from '../../log/kit.ts'
+import { type BatchSeen, isAbortMarker, readPlan, splitBatches } from '../../log/kit.ts'
 import { directory } from '../../replica/kit.ts'
 import { PartitionCluster, type Replying } from './replicated-kit.ts'
 
@@ -99,9 +97,9 @@ t.test('an aborted transaction is worth an answer, which only says how to get pa
   await cluster.write(written(7))
   const committed = cluster.wait(leader, 3, true)
   await cluster.write(written(7, 1), marker(7, false))
-  const [filler, ...others] = await cluster.read(leader, committed().plan)
-  t.match(filler, { base: 3, next: 6 })
-  t.equal(hiddenTypeOf(filler!.bytes, 0), ControlType.filler)
+  const [abort, ...others] = await cluster.read(leader, committed().plan)
+  t.match(abort, { base: 5, next: 6 })
+  t.ok(isAbortMarker(abort!))
   t.same(others, [])
   await cluster.write(written(8), marker(8, true))
   t.same((await cluster.read(leader, cluster.committed(leader, 0).plan)).map(({ base }) => base), [0, 1, 2, 6, 7])
@@ -111,6 +109,15 @@ t.test('an aborted transaction is worth an answer, which only says how to get pa
     'from the middle of it'
   )
   t.equal((await cluster.read(leader, cluster.fetch(leader, 0).plan)).length, 8, 'others get all of it')
+  await cluster.done()
+})
+
+t.test('a reader reaches the last stable offset although the abort marker lies above it', async t => {
+  const { cluster, leader } = await setUp()
+  await cluster.write(written(7), written(8), marker(7, false))
+  const { plan, lastStableOffset } = cluster.committed(leader, 3)
+  const batches = await cluster.read(leader, plan)
+  t.same([lastStableOffset, batches.map(batch => [batch.next, isAbortMarker(batch)])], [4, [[4, true]]])
   await cluster.done()
 })
 
@@ -171,8 +178,8 @@ t.test('a plan goes as far as it can say what was aborted', async t => {
   await cluster.write(...Array.from({ length: 1100 }, (_, i) => [written(i), marker(i, false)]).flat())
   const { plan } = cluster.committed(leader, 0)
   t.match([plan.endOffset, plan.aborted.length], [2003, 1000])
-  const [filler] = await cluster.read(leader, cluster.committed(leader, 3).plan)
-  t.match(filler, { base: 3, next: 2003 })
-  t.match((await cluster.read(leader, cluster.committed(leader, 2003).plan))[0], { base: 2003, next: 2203 })
+  const [abort] = await cluster.read(leader, cluster.committed(leader, 3).plan)
+  t.match(abort, { base: 2002, next: 2003 })
+  t.match((await cluster.read(leader, cluster.committed(leader, 2003).plan))[0], { base: 2202, next: 2203 })
   await cluster.done()
 })

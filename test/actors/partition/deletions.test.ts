@@ -48,10 +48,9 @@ t.test('the start moves for all of them, never back, and never beyond what is co
     errorCode: ErrorCode.OFFSET_OUT_OF_RANGE,
     logStartOffset: -1
   })
-  const { highWatermark } = leader.replica
   t.match(await cluster.call(leader, { kind: 'delete-records', offset: -1 }), {
     errorCode: 0,
-    logStartOffset: highWatermark
+    logStartOffset: 6
   })
   for (const { member } of [one, other]) cluster.links.apart.add(member)
   cluster.produce(leader, ['x'])
@@ -60,7 +59,7 @@ t.test('the start moves for all of them, never back, and never beyond what is co
       ?.errorCode,
     ErrorCode.OFFSET_OUT_OF_RANGE
   )
-  t.equal(leader.log.logStartOffset, highWatermark)
+  t.equal(leader.log.logStartOffset, 6)
   await done(cluster)
 })
 

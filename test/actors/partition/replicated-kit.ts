@@ -16,6 +16,7 @@ import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
 import { GuardedDate } from '../../../src/actors/timing-wheel/guarded-date.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
 import { brokerConfig } from '../../../src/base/config/config.ts'
+import { featureRange, visibleOffsetsLevel } from '../../../src/base/versions.ts'
 import { compactionConfig, partitionConfig } from '../../../src/broker/partition-config.ts'
 import type { RoundOutcome } from '../../../src/log/round.ts'
 import { SegmentReader } from '../../../src/log/segment-reader.ts'
@@ -37,6 +38,7 @@ export interface PartitionClusterOptions extends ClusterOptions {
   /** The topic's settings with which a replica starts. */
   readonly settings?: Readonly<Record<string, string>>
   readonly awaitsSettings?: boolean
+  readonly featureLevel?: number
   /** Headers of messages delay them. */
   readonly delays?: boolean
   /** Messages that come again are left out. */
@@ -94,8 +96,13 @@ export class PartitionCluster extends Cluster<PartitionState> {
   aheadMs = 0
 
   constructor (options: PartitionClusterOptions = {}) {
+    const { featureLevel = featureRange.max } = options
     super({
-      state: () => new PartitionState(options.dedup),
+      state: () => {
+        const state = new PartitionState(options.dedup)
+        if (featureLevel < visibleOffsetsLevel) state.starts.agreement = undefined
+        return state
+      },
       actor: ({ replica, state, node, config }) => {
         const settings = (more: Readonly<Record<string, string>>): PartitionConfig => ({
           ...config,
@@ -135,6 +142,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           state,
           config: settings(options.settings ?? {}),
           awaitsSettings: options.awaitsSettings === true,
+          featureLevel: () => featureLevel,
           configOf: settings,
           controller: controllerId,
           metrics: {
