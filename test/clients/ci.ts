@@ -1,7 +1,8 @@
 /**
  * For continuous integration, minutes with installs on a fresh machine included: one short produce and consume with
  * each Kafka client, also with one login over TLS, how librdkafka finds topics, all that a beanstalkd client can do,
- * and a short round of forced connection moves and of each trial of Kafka's ecosystem.
+ * and a short round of forced connection moves and of the trials of Kafka's ecosystem. Debezium, Flink and Spark are
+ * left out, because they need large downloads and minutes of CPU.
  */
 import { runTrials } from '../ecosystem/trials.ts'
 import { clients } from './clients.ts'
@@ -17,10 +18,10 @@ await runSuite({ broker: undefined, clients, checks: ['quick', 'discovery'], fil
 await runSecuredSuite(shortRounds, false, results)
 await runJobSuite({ server: undefined, clients: [jackd], checks: ['jobs'] }, results)
 await results.run('connections that are forced from thread to thread', async () => await runMoves(100))
-// The Python trials mostly wait, so they run beside the others.
-const short = { kills: 2, workers: 1, seed: 1 }
+// The trials without a JVM mostly wait, so they run beside the others.
+const short = { kills: 2, leaderChanges: 1, workers: 1, seed: 1 }
 await Promise.all([
   runTrials(['streams', 'connect', 'mirror'], short, results),
-  runTrials(['quix', 'faust'], short, results)
+  runTrials(['quix', 'faust', 'kafka-go', 'kafka-python-2'], short, results)
 ])
 results.finish()

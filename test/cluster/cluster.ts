@@ -211,6 +211,11 @@ export class Cluster {
     return this.#indexOf(view, view.topics[0]?.partitions.find(({ index }) => index === partition)?.leaderId ?? -1)
   }
 
+  /** Returns a partition's end offset as ListOffsets reports it. @throws when its leader does not respond */
+  async endOf (topic: string, partition: number): Promise<number> {
+    return await this.#client.endOf(topic, partition)
+  }
+
   /** Index of the broker that is the controller; undefined: none. */
   async controller (): Promise<number | undefined> {
     const views = await this.views([])

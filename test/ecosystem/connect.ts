@@ -66,7 +66,7 @@ export async function connect (rig: Rig): Promise<string> {
 }
 
 /** Creates the connector of an example's JSON file. */
-async function addConnector (rig: Rig, url: string, name: string, overrides: Properties): Promise<void> {
+export async function addConnector (rig: Rig, url: string, name: string, overrides: Properties): Promise<void> {
   const example = JSON.parse(await readFile(join(examples, `${name}.json`), 'utf8')) as object
   await rig.eventually(async () => {
     const response = await fetch(`${url}/connectors/${name}/config`, {

@@ -1,11 +1,12 @@
-/** Runs Kafka Streams, Connect and MirrorMaker from Maven, with the files in examples/kafka that the guide shows. */
+/** Compiles and runs the Java programs, with the files in examples/kafka that the guide shows. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { projectRoot } from '../../bench/harness.ts'
-import { kafkaVersion, mavenClasspath } from '../../bench/peers/kafka.ts'
+import { runProgram } from '../../bench/process-stats.ts'
 import { javaSettings } from '../clients/login-settings.ts'
+import { classpathOf, type Libraries } from './libraries.ts'
 import { Program } from './program.ts'
-import type { Rig } from './rig.ts'
+import { type Rig, waitMsMax } from './rig.ts'
 import type { Right } from './security.ts'
 
 export type Properties = Readonly<Record<string, string | number>>
@@ -14,41 +15,34 @@ export const examples = join(projectRoot, 'examples', 'kafka')
 /** The load is light and the processes are short-lived, so the optimizing compiler would only cost CPU. */
 export const frugalFlags = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xshare:auto']
 
-const dependency = (group: string, artifact: string, version: string): string =>
-  `<dependency><groupId>${group}</groupId><artifactId>${artifact}</artifactId>` +
-  `<version>${version}</version></dependency>`
-
-const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0">
-  <modelVersion>4.0.0</modelVersion>
-  <groupId>ringmq</groupId><artifactId>ecosystem-classpath</artifactId><version>1</version><packaging>pom</packaging>
-  <dependencies>
-    ${dependency('org.apache.kafka', 'kafka-streams', kafkaVersion)}
-    ${dependency('org.apache.kafka', 'connect-runtime', kafkaVersion)}
-    ${dependency('org.apache.kafka', 'connect-file', kafkaVersion)}
-    ${dependency('org.apache.kafka', 'connect-mirror', kafkaVersion)}
-    ${dependency('org.slf4j', 'slf4j-simple', '1.7.36')}
-  </dependencies>
-</project>
-`
-
-export const ecosystemClasspath = async (): Promise<string> => await mavenClasspath('ecosystem', pom)
-
 export interface JavaProgram {
   /** The name of its log and its properties file in the rig's folder. */
   readonly name: string
   /** The main class, which takes a properties file as its argument. */
   readonly main: string
   /** A properties file in {@link examples}. */
-  readonly example: string
+  readonly example?: string
   /** Properties that add to the example's or replace them. They must replace every address. */
   readonly overrides: Properties
+  /** Kafka's own by default. */
+  readonly libraries?: Libraries
+  /** Flags of the JVM, which add to the usual ones or replace them. */
+  readonly flags?: readonly string[]
+  readonly env?: Readonly<Record<string, string>>
+}
+
+/** Compiles a source file into the rig's folder. */
+export async function compileJava (rig: Rig, source: string, libraries: Libraries): Promise<void> {
+  const flags = [...frugalFlags.map(flag => `-J${flag}`), '-proc:none', '-cp', await classpathOf(libraries)]
+  await runProgram('javac', [...flags, '-d', rig.folder, source], { withinMs: waitMsMax })
 }
 
 /** Starts a Java program. Classes in the rig's folder are on its class path. */
-export async function startJava (rig: Rig, { name, main, example, overrides }: JavaProgram): Promise<Program> {
+export async function startJava (rig: Rig, program: JavaProgram): Promise<Program> {
+  const { name, main, example, overrides, libraries = 'ecosystem', flags = [], env } = program
   const file = join(rig.folder, `${name}.properties`)
   const lines = Object.entries(overrides).map(([key, value]) => `${key}=${value}\n`)
-  writeFileSync(file, [readFileSync(join(examples, example), 'utf8'), ...lines].join(''))
+  writeFileSync(file, [example === undefined ? '' : readFileSync(join(examples, example), 'utf8'), ...lines].join(''))
   return new Program(rig, name, [
     'java',
     '-Xmx256m',
@@ -57,11 +51,12 @@ export async function startJava (rig: Rig, { name, main, example, overrides }: J
     `-Djava.io.tmpdir=${rig.folder}`,
     '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn',
     '-Dorg.slf4j.simpleLogger.showDateTime=true',
+    ...flags,
     '-cp',
-    `${rig.folder}:${await ecosystemClasspath()}`,
+    `${rig.folder}:${await classpathOf(libraries)}`,
     main,
     file
-  ])
+  ], env)
 }
 
 /**

@@ -1,4 +1,5 @@
 /** A program under test, through all its processes. It fails the trial if it exits by itself. */
+import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
@@ -11,16 +12,18 @@ export class Program {
   readonly #rig: Rig
   readonly #name: string
   readonly #command: readonly string[]
+  readonly #env: NodeJS.ProcessEnv
   readonly #logFile: string
   #child: ChildProcess | undefined
   /** The size of the log when the newest process started. */
   #logStart = 0
 
   /** Starts the program in the rig's folder, where its output is appended to NAME.log. */
-  constructor (rig: Rig, name: string, command: readonly string[]) {
+  constructor (rig: Rig, name: string, command: readonly string[], env: NodeJS.ProcessEnv = {}) {
     this.#rig = rig
     this.#name = name
     this.#command = command
+    this.#env = { ...process.env, ...env }
     this.#logFile = join(rig.folder, `${name}.log`)
     rig.atEnd(async () => await this.stop('SIGKILL'))
     this.start()
@@ -30,7 +33,9 @@ export class Program {
     const [command, ...args] = this.#command
     const log = openSync(this.#logFile, 'a')
     this.#logStart = fstatSync(log).size
-    const child = this.#child = adopt(spawn(command!, args, { cwd: this.#rig.folder, stdio: ['ignore', log, log] }))
+    const child = this.#child = adopt(
+      spawn(command!, args, { cwd: this.#rig.folder, env: this.#env, stdio: ['ignore', log, log] })
+    )
     closeSync(log)
     child.once('error', error => this.#rig.fail(error))
     child.once('close', (code, signal) => {
@@ -43,6 +48,11 @@ export class Program {
   /** What the newest process has printed. */
   get output (): string {
     return readFileSync(this.#logFile).toString('utf8', this.#logStart)
+  }
+
+  /** Waits until the newest process has printed the text. */
+  async prints (text: string): Promise<void> {
+    await this.#rig.eventually(() => assert.ok(this.output.includes(text), `${this.#name} has not printed "${text}"`))
   }
 
   /** Sends the signal and waits for the exit. A program that ignores it is killed, and fails the trial. */

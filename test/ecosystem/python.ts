@@ -39,7 +39,7 @@ async function recovers (rig: Rig, { name, changelogName, readyText }: Processor
 
   // Both programs process at least once, so their counts are exact only if they stop after a commit.
   const countAndStop = async (): Promise<void> => {
-    await rig.eventually(() => assert.ok(program.output.includes(readyText), `${name} is not ready`))
+    await program.prints(readyText)
     const batch = words.flatMap((word, index) => Array<string>(index + 1).fill(word))
     counts.expect(batch)
     const sent = await client.producer().sendBatch(batch.map(word => ({ topic: 'words', key: word, value: word })))

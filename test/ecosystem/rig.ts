@@ -12,6 +12,8 @@ import { Security } from './security.ts'
 export interface Size {
   /** The SIGKILLs of brokers and programs together. */
   readonly kills: number
+  /** The leader changes while nothing is produced, in the trials that have them. */
+  readonly leaderChanges?: number
   /** The workers of Kafka Connect. */
   readonly workers: number
   readonly seed: number

@@ -1,9 +1,11 @@
 /**
- * `npm run test:ecosystem`: Kafka's stream processors and connectors on three real brokers that compact all the time.
+ * `npm run test:ecosystem`: Kafka's stream processors and connectors on three real brokers.
  * `npm run test:streams` runs only the trial of Kafka Streams.
  *
- *   --trial A,B    only these trials: streams, connect, mirror, quix, faust
- *   --kills N      SIGKILLs in each trial with a JVM, of brokers and of the program in turn; default 50
+ *   --trial A,B    only these trials: streams, connect, mirror, quix, faust, debezium, flink, flink-pooling,
+ *                  spark-structured, spark-dstream, kafka-go, kafka-python-2
+ *   --kills N      SIGKILLs in the first three trials, of brokers and of the program in turn; default 50
+ *   --changes N    leader changes while nothing is produced, in the trials from debezium on; default 10
  *   --workers N    workers of Kafka Connect; default 2
  *   --seed N       chooses the words and the victims, but not the timing
  */
@@ -15,12 +17,13 @@ const { values } = parseArgs({
   options: {
     trial: { type: 'string', default: Object.keys(trials).join() },
     kills: { type: 'string', default: '50' },
+    changes: { type: 'string', default: '10' },
     workers: { type: 'string', default: '2' },
     seed: { type: 'string', default: String(Math.floor(Math.random() * 1_000_000)) }
   }
 })
 
-function whole (name: 'kills' | 'workers' | 'seed', min: number, max: number): number {
+function whole (name: 'kills' | 'changes' | 'workers' | 'seed', min: number, max: number): number {
   const value = Number(values[name])
   if (Number.isInteger(value) && value >= min && value <= max) return value
   throw new Error(`--${name} ${values[name]}: expected ${min} to ${max}`)
@@ -30,7 +33,12 @@ const names = values.trial.split(',')
 for (const name of names) {
   if (!Object.hasOwn(trials, name)) throw new Error(`--trial ${name}: there are ${Object.keys(trials).join(', ')}`)
 }
-const size = { kills: whole('kills', 0, 1000), workers: whole('workers', 1, 5), seed: whole('seed', 0, 2 ** 31) }
+const size = {
+  kills: whole('kills', 0, 1000),
+  leaderChanges: whole('changes', 1, 100),
+  workers: whole('workers', 1, 5),
+  seed: whole('seed', 0, 2 ** 31)
+}
 
 console.log(`seed=${size.seed}`)
 const results = new Results()

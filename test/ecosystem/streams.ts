@@ -1,15 +1,17 @@
 /**
  * The guide's word count in Kafka Streams, with exactly_once_v2, while brokers and the application are killed. Every
  * line has a word that only a few lines share, so most counts rest in old segments of the changelog. At the end the
- * application loses its state once more and counts every word again, which checks each restored count.
+ * application loses its state once more and counts every word again, which checks each restored count. It must
+ * then come to rest.
  */
 import assert from 'node:assert/strict'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
-import { runProgram } from '../../bench/process-stats.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { CompactedTopic } from './compacted-topic.ts'
-import { ecosystemClasspath, examples, frugalFlags, javaLogin, startJava } from './java.ts'
-import { type Rig, waitMsMax } from './rig.ts'
+import { compileJava, examples, javaLogin, startJava } from './java.ts'
+import { endOffsets, hasNoLag } from './offsets.ts'
+import type { Rig } from './rig.ts'
 import { wordCountRights } from './rights.ts'
 import { feed } from './traffic.ts'
 import { WordCounts } from './word-counts.ts'
@@ -23,14 +25,15 @@ const backlogMax = 500
 const restartsPerWipe = 3
 /** The application must survive the timeout of its transaction, which is 10 s. */
 const frozenMs = 15_000
+const commitMs = 500
+/** The application is at rest if it writes nothing during this many commit intervals. */
+const restingCommits = 6
+const repartitionTopic = 'word-count-words-repartition'
+const changelogTopic = 'word-count-counts-changelog'
 
 export async function streams (rig: Rig): Promise<string> {
   const { client, folder, size: { kills } } = rig
-  const source = join(examples, 'WordCount.java')
-  const javacFlags = frugalFlags.map(flag => `-J${flag}`)
-  await runProgram('javac', [...javacFlags, '-cp', await ecosystemClasspath(), '-d', folder, source], {
-    withinMs: waitMsMax
-  })
+  await compileJava(rig, join(examples, 'WordCount.java'), 'ecosystem')
   await client.admin().createTopic({ name: 'lines', partitions })
   await client.admin().createTopic({ name: 'word-counts', partitions, config: { 'cleanup.policy': 'compact' } })
   await CompactedTopic.open(rig, 'word-counts')
@@ -57,12 +60,13 @@ export async function streams (rig: Rig): Promise<string> {
       'state.dir': state,
       // A static member takes over from its killed predecessor without waiting for the session to expire.
       'group.instance.id': 'only',
-      'commit.interval.ms': 500,
+      'commit.interval.ms': commitMs,
+      'repartition.purge.interval.ms': commitMs,
       // Without a cache, every word is written to the changelog and to the output.
       'statestore.cache.max.bytes': 0
     }
   })
-  const changelog = await CompactedTopic.open(rig, 'word-count-counts-changelog')
+  const changelog = await CompactedTopic.open(rig, changelogTopic)
   let restarts = 0
   let wipes = 0
   const restart = async (wipe = restarts++ % restartsPerWipe === 0): Promise<void> => {
@@ -92,6 +96,21 @@ export async function streams (rig: Rig): Promise<string> {
   await restart(true)
   for (let partition = 0; partition < partitions; partition++) await send(counts.words, partition)
   await counts.areExact()
+  await comesToRest(rig)
   return `exact counts of ${counts.total} words, ${counts.words.length} distinct, after a freeze, ${kills} kills and ` +
-    `${wipes} wipes; purging was seen ${purges} times between kills, and every replica ended clean`
+    `${wipes} wipes; purging was seen ${purges} times between kills, every replica ended clean, and the lag rested at 0`
+}
+
+/** Streams deletes what it has read from its repartition topic. If that moved the end offset, it would never finish. */
+async function comesToRest (rig: Rig): Promise<void> {
+  const inputs = ['lines', repartitionTopic]
+  const topics = [...inputs, changelogTopic, 'word-counts']
+  await rig.eventually(async () => {
+    const ends = await endOffsets(rig, topics)
+    await hasNoLag(rig, 'word-count', inputs)
+    await sleep(restingCommits * commitMs)
+    assert.deepEqual(await endOffsets(rig, topics), ends)
+  })
+  const { partitions } = await rig.client.admin().getTopicInfo(repartitionTopic)
+  assert.ok(partitions.every(({ start }) => start > 0), 'Streams has not purged its repartition topic')
 }

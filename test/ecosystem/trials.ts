@@ -1,12 +1,29 @@
 /** The trials of Kafka's ecosystem. Each gets a new cluster, and returns a line that says what it checked. */
 import type { Results } from '../clients/results.ts'
 import { connect } from './connect.ts'
+import { debezium } from './debezium.ts'
+import { flink } from './flink.ts'
 import { mirror } from './mirror.ts'
+import { kafkaGo, kafkaPython2 } from './plain-clients.ts'
 import { faust, quix } from './python.ts'
 import { Rig, type Size } from './rig.ts'
+import { sparkDStream, sparkStructured } from './spark.ts'
 import { streams } from './streams.ts'
 
-export const trials: Readonly<Record<string, (rig: Rig) => Promise<string>>> = { streams, connect, mirror, quix, faust }
+export const trials: Readonly<Record<string, (rig: Rig) => Promise<string>>> = {
+  streams,
+  connect,
+  mirror,
+  quix,
+  faust,
+  debezium,
+  flink: async rig => await flink(rig, 'INCREMENTING'),
+  'flink-pooling': async rig => await flink(rig, 'POOLING'),
+  'spark-structured': sparkStructured,
+  'spark-dstream': sparkDStream,
+  'kafka-go': kafkaGo,
+  'kafka-python-2': kafkaPython2
+}
 
 export async function runTrials (names: readonly string[], size: Size, results: Results): Promise<void> {
   for (const name of names) {

@@ -1,0 +1,47 @@
+/** The class paths of the Java programs. Maven fetches each when a trial first asks for it. */
+import { kafkaVersion, mavenClasspath } from '../../bench/peers/kafka.ts'
+
+const debeziumVersion = '3.7.1.Final'
+const flinkVersion = '2.2.1'
+const sparkVersion = '4.3.0'
+const logger = 'org.slf4j:slf4j-simple:1.7.36'
+
+const artifacts = {
+  ecosystem: [
+    ...['kafka-streams', 'connect-runtime', 'connect-file', 'connect-mirror']
+      .map(name => `org.apache.kafka:${name}:${kafkaVersion}`),
+    logger
+  ],
+  debezium: [
+    `org.apache.kafka:connect-runtime:${kafkaVersion}`,
+    `io.debezium:debezium-connector-mariadb:${debeziumVersion}`,
+    logger
+  ],
+  flink: [
+    ...['clients', 'streaming-java', 'connector-base'].map(name => `org.apache.flink:flink-${name}:${flinkVersion}`),
+    'org.apache.flink:flink-connector-kafka:5.0.0-2.2',
+    logger
+  ],
+  spark: ['sql', 'sql-kafka-0-10', 'streaming', 'streaming-kafka-0-10']
+    .map(name => `org.apache.spark:spark-${name}_2.13:${sparkVersion}`)
+}
+
+export type Libraries = keyof typeof artifacts
+
+export async function classpathOf (libraries: Libraries): Promise<string> {
+  const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>ringmq</groupId><artifactId>ecosystem-classpath</artifactId><version>1</version><packaging>pom</packaging>
+  <dependencies>
+    ${artifacts[libraries].map(dependency).join('\n    ')}
+  </dependencies>
+</project>
+`
+  return await mavenClasspath(libraries, pom)
+}
+
+function dependency (coordinates: string): string {
+  const [group, artifact, version] = coordinates.split(':')
+  return `<dependency><groupId>${group}</groupId><artifactId>${artifact}</artifactId>` +
+    `<version>${version}</version></dependency>`
+}
