@@ -241,7 +241,7 @@ t.test('a follower without a leader whose word it has shows nothing', async t =>
   const follower = cluster.followers[0]!
   t.match(cluster.fetch(follower, 1, { replicaOk: true, leaderEpoch: follower.replica.term }), {
     errorCode: 0,
-    highWatermark: 4
+    highWatermark: 3
   })
   await done(cluster)
 })
@@ -272,7 +272,7 @@ t.test('a fetch that waits at a follower is answered when more is committed', as
   await done(cluster)
 })
 
-t.test('readers wait for what they can see: a batch that only brokers read wakes nobody, and who does not wait is told how to get past it', async t => {
+t.test('readers wait for what they can see: a batch that only brokers read wakes nobody, and does not move the end', async t => {
   const { cluster, leader, one } = await setUp()
   const watch = (node: Replying, offset: number, beyond: number): number =>
     cluster.ask(node, { kind: 'fetch', offset, bytesMax: 1 << 20, leaderEpoch: -1, beyond, replicaOk: true })
@@ -280,17 +280,16 @@ t.test('readers wait for what they can see: a batch that only brokers read wakes
   t.match(await cluster.call(leader, { kind: 'delete-records', offset: 1 }), { errorCode: 0 })
   await cluster.even()
   t.equal(leader.replica.highWatermark, 4)
-  const { term } = leader.replica
   for (const node of [leader, one]) {
     t.match(cluster.fetch(node, 3, { replicaOk: true }), {
       errorCode: 0,
-      highWatermark: 4,
-      plan: { bytes: 0, offset: 3, endOffset: 4, fillerTerm: term }
+      highWatermark: 3,
+      plan: null
     })
     t.match(cluster.fetch(node, 4, { replicaOk: true }), { errorCode: 0, highWatermark: 4, plan: null })
   }
   t.match(await cluster.call(leader, { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1 }), {
-    offset: 4
+    offset: 3
   })
   waiting.push([leader, watch(leader, 3, 4)])
   for (const [node, correlation] of waiting) t.equal(cluster.respond(node, correlation), undefined)
@@ -432,7 +431,7 @@ t.test('before a leader knows what was committed it tells no end of the log, and
   )
   cluster.links.lose = () => false
   await cluster.until(() => one.replica.established, 'it has committed a batch of its own')
-  t.match(latest(), { errorCode: 0, offset: 5, leaderEpoch: one.replica.term })
+  t.match(latest(), { errorCode: 0, offset: 4, leaderEpoch: one.replica.term })
   await done(cluster)
 })
 

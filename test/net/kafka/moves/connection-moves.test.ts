@@ -90,7 +90,8 @@ test('a request with acks=0 that is in flight keeps the connection, which resume
   const session = pair.move()
   await until(() => !session.admits() || pair.endedAttempts > 0)
   const later = send(client, 2)
-  await until(() => pair.appends.length === 3)
+  // The port reports that it has closed in a later turn than the one in which the connection resumes.
+  await until(() => pair.appends.length === 3 && pair.endedAttempts > 0)
   t.strictSame([pair.endedAttempts, pair.moves, pair.appends[2]], [1, 0, [0, 2]])
   pair.release()
   t.equal((await later).errorCode, 0)
