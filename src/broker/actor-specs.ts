@@ -99,6 +99,8 @@ export interface ReactorInit {
   readonly incarnation: number
   /** Whether the machine went down without a clean stop, so that writes that were not synced may be lost. */
   readonly amnesia: boolean
+  /** Whether the last run ended without a clean stop, for any reason. */
+  readonly wasUnclean?: boolean
   /** The way to the console's process; undefined if no listener serves the console. */
   readonly consoleSocket?: LocalSocket | undefined
   /** The only part that changes while the broker runs. Undefined if the broker has no such files. */

@@ -65,6 +65,8 @@ export interface BrokerHooks {
   readonly onStuck?: () => void
   /** Called while the broker stops, each time it makes progress: a timeout for the stop can start again. */
   readonly onStopProgress?: () => void
+  /** Called at the end of a stop that could not close every log, so that acknowledged records may not be on disk. */
+  readonly onUncleanStop?: () => void
   /** Called when the data folder was removed. Without this hook the broker closes. */
   readonly onFolderLost?: () => void
   /** Called with the text of each log line that says what the start is waiting for. */
@@ -243,7 +245,8 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
           const tookMs = Math.round(systemClock.monotonicMs() - stopMs)
           if (clean) log.logger.info({ tookMs }, 'RingMQ has stopped cleanly')
           else {
-            log.logger.warn(
+            hooks.onUncleanStop?.()
+            log.logger.error(
               { tookMs },
               'RingMQ has stopped, but not all logs could be closed: the next start checks them'
             )
@@ -386,6 +389,7 @@ function reactorInit (
     directoryId: directory?.identity.directoryId ?? membership.metadataInitialVoters[0]!.directoryId,
     raftAddress: raftAddresses(config)?.address,
     incarnation: cryptoRandom.uint32(),
+    wasUnclean: directory?.cleanStop === false,
     // The machine went down during the last run. Logs that sync every write have still lost nothing.
     amnesia: directory !== undefined && !directory.cleanStop && !directory.sameBoot
   }

@@ -6,7 +6,9 @@ import { getPriority, setPriority } from 'node:os'
 import { setTimeout } from 'node:timers/promises'
 import { assert } from '../base/assert.ts'
 import { systemClock } from '../base/clock.ts'
+import type { Logger } from '../base/logging/logger.ts'
 import { RealDisk } from '../disk/disk.ts'
+import { reportingDisk } from '../disk/reporting-disk.ts'
 import { Cleaning, type CleaningLimits } from '../log/cleaning.ts'
 import type { Copied, Input, Interrupted, Mapped, MapRequest } from '../log/round.ts'
 
@@ -22,7 +24,11 @@ if (process.platform === 'linux') {
   }
 }
 
+export type ErrorLine = Parameters<Logger['error']>
+
 let cleaning: Cleaning | undefined
+/** This thread has no logger, so {@link end} returns the round's disk failures, each of which ends a copy. */
+const lines: ErrorLine[] = []
 
 export async function map (
   { limits, request, isPrivate }: {
@@ -32,7 +38,7 @@ export async function map (
   }
 ): Promise<Mapped | Interrupted> {
   cleaning = new Cleaning(limits, {
-    disk: new RealDisk(undefined, undefined, { isPrivate }),
+    disk: reportingDisk(new RealDisk(undefined, undefined, { isPrivate }), { error: (...line) => lines.push(line) }),
     clock: systemClock,
     sleep: async delayMs => delayMs >= 1 ? await setTimeout(delayMs) : undefined
   })
@@ -44,7 +50,8 @@ export async function copy (inputs: readonly Input[]): Promise<Copied | Interrup
   return await cleaning.copy(inputs)
 }
 
-export async function end (): Promise<void> {
+export async function end (): Promise<ErrorLine[]> {
   await cleaning?.end()
   cleaning = undefined
+  return lines.splice(0)
 }

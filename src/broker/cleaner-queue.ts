@@ -7,6 +7,7 @@ import { Cleaning, type CleaningLimits } from '../log/cleaning.ts'
 import type { Cleaner, CleanerTurn, StopFlag } from '../log/round.ts'
 import type { Offload } from '../runtime/offload.ts'
 import type { SharedSlots } from '../runtime/shared-slots.ts'
+import type { ErrorLine } from './cleaner-job.ts'
 import type { ReactorPorts } from './reactor-ports.ts'
 
 const pollMs = 50
@@ -14,7 +15,7 @@ const pollMs = 50
 const offloadLimits = { threadsMax: 1, queueMax: 1, idleMs: 120_000 }
 
 export interface CleanerQueueOptions extends Pick<CleaningLimits, 'memoryBytes' | 'bytesPerSecond'> {
-  readonly ports: Pick<ReactorPorts, 'disk' | 'diskIsShared' | 'clock' | 'random' | 'sleep'>
+  readonly ports: Pick<ReactorPorts, 'disk' | 'diskIsShared' | 'clock' | 'random' | 'sleep' | 'log'>
   readonly slots: SharedSlots
   /** Whether only their owner may read the files that another thread writes for a round. */
   readonly isPrivate?: boolean
@@ -94,7 +95,9 @@ export class CleanerQueue {
     return {
       map: request => run('map', { limits, request, isPrivate: this.#options.isPrivate === true }),
       copy: inputs => run('copy', inputs),
-      end: () => run('end')
+      end: async () => {
+        for (const line of await run<ErrorLine[]>('end')) this.#options.ports.log.logger.error(...line)
+      }
     }
   }
 }

@@ -11,6 +11,7 @@ import { replaceWhole } from '../disk/checked-file.ts'
 import { DataDirectory } from '../disk/data-directory.ts'
 import { type Disk, diskQuotas, RealDisk } from '../disk/disk.ts'
 import { makePrivate } from '../disk/private-folder.ts'
+import { reportingDisk } from '../disk/reporting-disk.ts'
 
 export interface OpenDirectoryOptions {
   readonly config: Pick<BrokerConfig, 'dataDir' | 'securityMode'>
@@ -28,7 +29,11 @@ const recordText = 'This broker has run with security.mode on. A start with a lo
 export async function openDirectory (options: OpenDirectoryOptions): Promise<DataDirectory> {
   const { config: { dataDir, securityMode }, poolSize, threads, logger } = options
   const isPrivate = securityMode !== 'off'
-  const disk = new RealDisk(diskQuotas(poolSize, threads), undefined, { isPrivate })
+  // A failure to open the folder ends the start with an error line of its own.
+  let isOpen = false
+  const disk = reportingDisk(new RealDisk(diskQuotas(poolSize, threads), undefined, { isPrivate }), {
+    error: (...line) => isOpen && logger.error(...line)
+  })
   const directory = await DataDirectory.open({ path: dataDir, disk, random: cryptoRandom, lock: true })
   try {
     await recordMode(disk, directory.metaFolder, options)
@@ -39,6 +44,7 @@ export async function openDirectory (options: OpenDirectoryOptions): Promise<Dat
         "other users of this machine may read files in data_dir; make the broker's user their owner"
       )
     }
+    isOpen = true
     return directory
   } catch (error) {
     // No log has been opened, so the last run's stop is as clean as it was.

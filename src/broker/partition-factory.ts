@@ -97,6 +97,8 @@ export class PartitionFactory {
   #count = 0
   /** The number of partitions that are being opened. */
   #begun = 0
+  /** The number of partitions that could not reopen their logs, at the last measurement. */
+  #unrecovered = 0
 
   constructor (options: PartitionFactoryOptions) {
     this.#options = options
@@ -162,6 +164,9 @@ export class PartitionFactory {
     row.set(metrics.pendingBytes, sum.bytes)
     row.set(metrics.pendingKeptBytes, sum.keptBytes)
     row.set(metrics.transactionsHanging, sum.hanging)
+    const { unrecoveredCount } = this.#options.context.system
+    row.add(metrics.refusingPartitions, unrecoveredCount - this.#unrecovered)
+    this.#unrecovered = unrecoveredCount
     this.#measureSchedules(dateMs)
     this.#measureTransactions()
     measureCompaction(row, this.#open.values().map(({ actor }) => actor))
@@ -248,6 +253,7 @@ export class PartitionFactory {
     const open = async (): ReturnType<ReactorLogs['open']> =>
       await logs.open(topicId, partition, config, state, {
         topic,
+        notes,
         onExpired: (expired, limits) => {
           if (!isInternal(spec)) this.#retention.add(topic, expired, limits)
         }
@@ -273,16 +279,21 @@ export class PartitionFactory {
     }
     // After a power loss, the flush mode at the time of the writes counts, not the current one. The note is written
     // now, because the next checkpoint no longer records the weaker mode.
-    if (context.init.amnesia && opened.relaxed && config.flush === 'always') await notes.write('maybe')
+    const isUnsure = context.init.amnesia && opened.relaxed && config.flush === 'always'
+    let amnesia
+    try {
+      if (isUnsure) await notes.write('maybe')
+      amnesia = await notes.read()
+    } catch (error) {
+      await opened.log.abandon()
+      throw error
+    }
     this.#add(1)
     const replica = replicas.make(
       `${topicId}-${partition}` as RaftGroupKey,
       opened.log,
       state,
-      {
-        amnesia: await notes.read(),
-        notes
-      },
+      { amnesia, notes },
       spec.voters,
       follower => replicas.quotas.of(topicId, partition, follower)
     )

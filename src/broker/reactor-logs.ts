@@ -40,10 +40,18 @@ export interface ReactorLogsOptions {
   readonly logger: Logger
 }
 
+interface LogOwner {
+  readonly topic?: string
+  readonly onExpired?: OnExpired
+  readonly notes?: AmnesiaNotes
+}
+
 export class ReactorLogs {
   readonly topicsDirectory: string
   readonly #options: ReactorLogsOptions
   readonly #pool: BlockPool
+  /** See {@link LogOptions.unmarked}. */
+  readonly #unmarked = new Set<string>()
   /** The groups that have a stored vote, cached from the first read. */
   #voted: Promise<ReadonlySet<string>> | undefined
 
@@ -59,7 +67,7 @@ export class ReactorLogs {
     partition: number,
     config: LogConfig,
     state: ReplicaState,
-    { topic, onExpired }: { readonly topic?: string, readonly onExpired?: OnExpired } = {}
+    { topic, onExpired, notes = this.notes(topicId, partition) }: LogOwner = {}
   ): ReturnType<typeof Log.open> {
     const { disk, clock, bootId, journals, scans, cleaner, logger, metrics: row } = this.#options
     const opened = await Log.open({
@@ -78,6 +86,12 @@ export class ReactorLogs {
         { topic, partition, group: `${topicId}-${partition}` },
         () => row.add(metrics.damagedSegments)
       ),
+      unmarked: this.#unmarked,
+      onRepaired: () => logger.info({ topic, partition }, 'replaced the files of a log after a failed sync'),
+      onLoss: async loss => {
+        if (loss !== undefined) logger.error({ topic, partition, ...loss }, 'the log has lost records')
+        await notes.write('maybe')
+      },
       keptFrom: () => state.keptFrom,
       ...onExpired === undefined ? {} : { onExpired },
       onGroup: (bytes, tookMs, synced) => {

@@ -13,6 +13,7 @@ import type { PeerCalls as PeerCallsPort } from '../discovery/peer-calls.ts'
 import { Descriptors } from '../disk/descriptors.ts'
 import { diskQuotas, RealDisk, type Disk } from '../disk/disk.ts'
 import { MemoryDisk } from '../disk/memory-disk.ts'
+import { reportingDisk } from '../disk/reporting-disk.ts'
 import { trimMemory } from '../linux/trim-memory.ts'
 import type { CachedFiles } from '../log/segment-ranges.ts'
 import { type ClientSockets, nodeSockets } from '../net/client-socket.ts'
@@ -105,10 +106,13 @@ export function nodePorts (
     random: cryptoRandom,
     disk: config.dataDir === 'memory'
       ? new MemoryDisk(clock)
-      : new RealDisk(diskQuotas(init.poolSize, threads), descriptors, {
-        isPrivate: config.securityMode !== 'off',
-        allowsDirect: config.io === 'auto'
-      }),
+      : reportingDisk(
+        new RealDisk(diskQuotas(init.poolSize, threads), descriptors, {
+          isPrivate: config.securityMode !== 'off',
+          allowsDirect: config.io === 'auto'
+        }),
+        log.logger
+      ),
     diskIsShared: config.dataDir !== 'memory',
     descriptors,
     pageCache: openPageCache(config, row, log.logger),

@@ -289,8 +289,10 @@ class Reactor {
           await (await this.#ports.openPeers())(this.#parts, listen, context.self, this.#acceptDelegated),
         groups: async () => (this.#groups = (await this.#ports.controlActors()).openGroups(this.#parts)),
         wheel: async () => (this.#wheel = this.#makeWheel()),
-        partition: async (spec: PartitionSpec, { fresh }: ActorContext) =>
-          await this.#partitions.make(spec, fresh, this.#gateway?.metadata.byId(spec.topicId)?.config)
+        partition: async (spec: PartitionSpec, { fresh, mustRecover }: ActorContext) => {
+          if (!fresh || this.#context.init.wasUnclean === true) mustRecover()
+          return await this.#partitions.make(spec, fresh, this.#gateway?.metadata.byId(spec.topicId)?.config)
+        }
       },
       onEvent: logRuntimeEvents(this.#logger, this.#metrics),
       stats: () => ({ partitions: this.#partitions.count, connections: this.#metrics.at(metrics.connections) }),

@@ -30,8 +30,13 @@ export function writeAt (file: DiskFile, parts: readonly Uint8Array[], position:
 /** `DiskFile.sync` as a promise. */
 export function syncFile (file: DiskFile): Promise<void> {
   return new Promise((resolve, reject) => {
-    file.sync(error => error === undefined ? resolve() : reject(error))
+    file.sync(error => error === undefined ? resolve() : reject(Object.assign(error, { syscall: 'fdatasync' })))
   })
+}
+
+/** Whether the error comes from {@link syncFile}. */
+export function isFailedSync (error: unknown): boolean {
+  return (error as NodeJS.ErrnoException).syscall === 'fdatasync'
 }
 
 /**

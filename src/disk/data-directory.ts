@@ -18,7 +18,8 @@ import { type RandomSource, uuidHex } from '../base/prng.ts'
 import type { Founder, PeerAddress } from '../base/address.ts'
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import type { PartitionIndex, TopicId } from '../base/domain/ids.ts'
-import { readChecked, readWhole, syncFile, writeAt, writeChecked } from './checked-file.ts'
+import { readBootId } from './boot-id.ts'
+import { readChecked, syncFile, writeAt, writeChecked } from './checked-file.ts'
 import { errorCode, type Disk, type FileStat } from './disk.ts'
 import { type FolderLock, lockFolder } from './folder-lock.ts'
 import { endRemovals } from './folder-removal.ts'
@@ -41,7 +42,6 @@ const reservePieceBytes = 1 << 20
  * vote, and begin leading the metadata.
  */
 const startBytes = 1 << 20
-const bootIdPath = '/proc/sys/kernel/random/boot_id'
 
 export interface DirectoryIdentity {
   /** 32 hex digits, generated when the folder was created. A voter is identified by node and directory. */
@@ -86,7 +86,7 @@ export class DataDirectory {
    * temporary file.
    */
   #written: Promise<void> = Promise.resolve()
-  /** Identifies this boot of the machine; undefined if the operating system provides no boot id. */
+  /** See {@link readBootId}. */
   readonly bootId: string | undefined
   /** Whether the last run shut down cleanly, or there was no earlier run. */
   readonly cleanStop: boolean
@@ -140,7 +140,7 @@ export class DataDirectory {
       }
       const text = new TextDecoder()
       const running = await readChecked(disk, join(meta, 'running'), formatVersion)
-      const bootId = options.bootId ?? (options.lock ? await readBootId(disk) : undefined)
+      const bootId = options.bootId ?? (options.lock ? await readBootId(disk, meta) : undefined)
       const directory = new DataDirectory(
         options,
         locked,
@@ -307,12 +307,6 @@ function identityOf (
   { directoryId, clusterId, nodeNumber, member = nodeNumber, founders = [], peers = [] }: StoredIdentity
 ): DirectoryIdentity {
   return { directoryId, clusterId, nodeNumber, member, founders, peers }
-}
-
-async function readBootId (disk: Disk): Promise<string | undefined> {
-  // Files in /proc report a size of 0, so a minimum size is given.
-  const bytes = await readWhole(disk, bootIdPath, 64).catch(() => undefined)
-  return bytes === undefined ? undefined : new TextDecoder().decode(bytes).trim()
 }
 
 /**

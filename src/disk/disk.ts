@@ -24,6 +24,8 @@ export interface FileStat {
   readonly device?: number
   /** The time of the last write, in milliseconds since 1970. */
   readonly modifiedMs: number
+  /** The time of its creation, if the file system records that. */
+  readonly createdMs?: number
 }
 
 export interface DiskFile {
@@ -99,6 +101,11 @@ export function isDiskFull (error: unknown): boolean {
   return code === 'ENOSPC' || code === 'EDQUOT'
 }
 
+/** Rethrows any other error than a full disk. It is for files that the broker can do without. */
+export function ignoreDiskFull (error: unknown): void {
+  if (!isDiskFull(error)) throw error
+}
+
 /** Whether the process or the system has no file descriptor left. */
 export function isOutOfDescriptors (error: unknown): boolean {
   const code = errorCode(error)
@@ -140,7 +147,7 @@ function lengthOf (parts: readonly Uint8Array[]): number {
 }
 
 function statOf (stats: fs.Stats): FileStat {
-  return { size: stats.size, id: stats.ino, device: stats.dev, modifiedMs: stats.mtimeMs }
+  return { size: stats.size, id: stats.ino, device: stats.dev, modifiedMs: stats.mtimeMs, createdMs: stats.birthtimeMs }
 }
 
 /** How many operations of each class one thread may have in libuv's pool. */

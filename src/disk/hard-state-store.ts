@@ -15,7 +15,7 @@ import { assert } from '../base/assert.ts'
 import { crc32c } from '../base/encoding/crc32c.ts'
 import type { Term } from '../base/domain/ids.ts'
 import { readWhole, replaceWhole, writeAt } from './checked-file.ts'
-import type { Disk, DiskFile } from './disk.ts'
+import { type Disk, type DiskFile, ignoreDiskFull } from './disk.ts'
 
 export interface HardState {
   readonly term: Term
@@ -99,12 +99,14 @@ export class HardStateStore {
     const states = new Map<string, HardState>()
     const bytes = await readWhole(disk, path) ?? new Uint8Array(0)
     const size = decodeEntries(bytes, states)
+    // Raft will rely on this content, but after a kill it may be only in the page cache, and after a failed sync no
+    // other sync would write it. The file is therefore replaced, or written again in place if the disk is full.
+    const content = [bytes.subarray(0, size)]
+    const isDurable = size === 0 || await replaceWhole(disk, path, content).then(() => true, ignoreDiskFull) === true
     const file = await disk.open(path, 'write')
     try {
       if (size < bytes.length) await file.truncate(size)
-      // Raft will rely on this content, but after a kill it may be only in the page cache. It is written again and not
-      // just synced, because after a failed sync a second sync writes nothing.
-      if (size > 0) await writeAt(file, [bytes.subarray(0, size)], 0, true)
+      if (!isDurable) await writeAt(file, content, 0, true)
       await disk.syncFolder(folder)
     } catch (error) {
       await file.close()

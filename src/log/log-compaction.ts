@@ -229,7 +229,6 @@ export class LogCompaction {
   }
 
   async #prepare (round: Round): Promise<RoundOutcome | undefined> {
-    if (this.#files.cannotSync) return { state: 'unsynced' }
     const freeBytes = await this.#files.freeBytes()
     const full = this.#full
     const isFutile = full !== undefined && freeBytes <= full.freeBytes && round.cleanTo <= full.cleanTo &&

@@ -3,11 +3,13 @@ import type { Clock } from '../base/clock.ts'
 import type { BlockPool } from './block-pool.ts'
 import { bootHash } from './checkpoint.ts'
 import { Checkpointer } from './checkpointer.ts'
+import { isFailedSync } from '../disk/checked-file.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { OnGroup } from './group-writer.ts'
 import type { ThreadJournals } from './journal/thread-journals.ts'
 import type { LogConfig } from './log-config.ts'
 import { LogFiles } from './log-files.ts'
+import type { OnLoss } from './log-loss.ts'
 import { finishRestart } from './log-restart.ts'
 import { StateSnapshots } from './state-snapshots.ts'
 import { type LogDamage, type RecoveredLog, recoverLog } from './recovery.ts'
@@ -16,6 +18,7 @@ import type { OnExpired } from './retention.ts'
 import type { Cleaner, RoundOutcome } from './round.ts'
 import { type Scan, scanFile } from './scan.ts'
 import { openSegment, syncSegments } from './segment-files.ts'
+import { SegmentSyncs } from './segment-syncs.ts'
 import { Visibility } from './visibility.ts'
 
 export interface LogOptions {
@@ -41,15 +44,45 @@ export interface LogOptions {
   /** Runs the slow steps of compaction. By default they run on this thread. */
   readonly cleaner?: Cleaner
   readonly onRound?: (outcome: RoundOutcome) => void
+  readonly onLoss?: OnLoss
+  /** Called when recovery has replaced the files whose sync had failed. */
+  readonly onRepaired?: () => void
+  /** See the constructor of {@link SegmentSyncs}. */
+  readonly unmarked?: Set<string>
 }
 
+type OpenedFiles = { readonly files: LogFiles, readonly recovered: RecoveredLog } | { readonly damage: LogDamage }
+
 /** @throws if I/O fails. Damage is returned as a result instead. */
-export async function openFiles (
-  options: LogOptions,
-  replay?: LogReplay
-): Promise<{ readonly files: LogFiles, readonly recovered: RecoveredLog } | { readonly damage: LogDamage }> {
+export async function openFiles (options: LogOptions, replay?: LogReplay): Promise<OpenedFiles> {
+  const syncs = new SegmentSyncs(options.disk, options.directory, options.unmarked)
+  try {
+    return await recoverFiles(options, syncs, replay)
+  } catch (error) {
+    // The kernel reports a failure only once, so the next attempt would not notice it.
+    if (isFailedSync(error)) await syncs.mark()
+    throw error
+  }
+}
+
+/**
+ * Recovers a log that has just closed with unsynced batches. Its next opening would do the same, but a reboot may empty
+ * the page cache before then.
+ *
+ * @throws if some of them are not on disk afterwards
+ */
+export async function salvageFiles (options: LogOptions): Promise<void> {
+  const opened = await openFiles(options)
+  if ('damage' in opened) throw new Error(`${options.directory} is damaged: ${opened.damage.reason}`)
+  await opened.files.close(true, undefined)
+  if (opened.recovered.loss !== undefined) throw new Error(`${options.directory} has lost records`)
+}
+
+async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: LogReplay): Promise<OpenedFiles> {
   const { disk, directory, config } = options
   const boot = bootHash(options.bootId)
+  const markedEnd = await syncs.replaceSuspects()
+  const wasSuspect = markedEnd !== undefined
   const damage = await options.journals?.replay(directory)
   if (damage !== undefined) return { damage }
   await finishRestart(disk, directory, boot, replay)
@@ -57,7 +90,10 @@ export async function openFiles (
     disk,
     directory,
     indexIntervalBytes: config.indexIntervalBytes,
-    boot,
+    // A failed sync can leave the same gaps as a power loss.
+    boot: wasSuspect ? 0 : boot,
+    markedEnd,
+    onLoss: options.onLoss,
     scan: options.scan ?? (request => scanFile(disk, request)),
     wallMs: options.clock.wallMs(),
     first: replay?.first
@@ -77,14 +113,25 @@ export async function openFiles (
     config.flush,
     recovered,
     checkpoints,
+    syncs,
     snapshots,
     rows,
     visibility,
     options.keptFrom
   )
-  await openSegment(disk, directory, files.writing)
-  // Sync the data of the previous run, which may be unsynced under `os` or after a kill between write and sync.
-  await syncSegments(disk, directory, segments, checkpoint?.state.durable, logEndOffset)
-  if (checkpoint === undefined || (checkpoint.state.ordered && config.flush !== 'always')) await files.saveState()
+  try {
+    await openSegment(disk, directory, files.writing)
+    // Sync the data of the previous run, which may be unsynced under `os` or after a kill between write and sync.
+    if (!wasSuspect) await syncSegments(disk, directory, segments, checkpoint?.state.durable, logEndOffset)
+    const isOutdated = checkpoint === undefined || (checkpoint.state.ordered && config.flush !== 'always')
+    if (isOutdated || wasSuspect || recovered.loss !== undefined) await files.saveState()
+    if (wasSuspect) {
+      await syncs.replaced()
+      options.onRepaired?.()
+    }
+  } catch (error) {
+    await files.close(false, undefined)
+    throw error
+  }
   return { files, recovered }
 }

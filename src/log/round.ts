@@ -59,8 +59,6 @@ export type RoundOutcome =
   { readonly state: 'full' } |
   /** A segment is damaged. No further round starts while it is in the log. */
   { readonly state: 'damaged', readonly damage: LogDamage } |
-  /** A sync has failed under the flush mode `os`. Until the log is reopened, no round can rely on its records. */
-  { readonly state: 'unsynced' } |
   { readonly state: 'failed', readonly error: unknown }
 
 /** A compacted segment that has replaced one or more segments of the log. */

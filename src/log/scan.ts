@@ -170,7 +170,7 @@ async function scanWindow (window: Window, request: ScanRequest): Promise<ScanRe
   return {
     ...found,
     fault: true,
-    batchAfterFault: await hasBatchAfter(window, position + request.proofDistance, offset, request.toPosition)
+    batchAfterFault: await findValidBatch(window, position + request.proofDistance, offset, request.toPosition) >= 0
   }
 }
 
@@ -207,10 +207,27 @@ async function isZeroToEnd (window: Window, from: number): Promise<boolean> {
   }
 }
 
-/** Searches every position from `from` on for a valid batch whose offset could follow `offset`. */
-async function hasBatchAfter (window: Window, from: number, offset: Offset, end: number): Promise<boolean> {
+/** Returns the offset after the last valid batch at or after `from`, skipping invalid bytes; `offset` if there is none. */
+export async function endOfBatchesAfter (disk: Disk, path: string, from: number, offset: Offset): Promise<Offset> {
+  const file = await disk.open(path, 'read')
+  try {
+    const { size } = await file.stat()
+    const window = new Window((into, position) => readAt(file, into, position), from, size)
+    for (let position = from;;) {
+      position = await findValidBatch(window, position, offset, size)
+      if (position < 0) return offset
+      offset = nextOffsetOf(window.bytes, position - window.position) as Offset
+      position += batchBytesOf(window.bytes, position - window.position)
+    }
+  } finally {
+    await file.close()
+  }
+}
+
+/** Returns the first position from `from` on with a valid batch whose offset could follow `offset`; otherwise -1. */
+async function findValidBatch (window: Window, from: number, offset: Offset, end: number): Promise<number> {
   for (let position = from; position + batchHeaderBytes <= end; position++) {
-    if (await window.need(position, batchHeaderBytes) < batchHeaderBytes) return false
+    if (await window.need(position, batchHeaderBytes) < batchHeaderBytes) return -1
     let at = position - window.position
     // The inner loop stays free of awaits: nearly every position fails the first comparison.
     while (
@@ -224,9 +241,9 @@ async function hasBatchAfter (window: Window, from: number, offset: Offset, end:
     const size = batchBytesOf(window.bytes, at)
     if (await window.need(position, size) < size) continue
     at = position - window.position
-    if (validateStoredBatch(window.bytes, at, window.bytes.length) === BatchFault.none) return true
+    if (validateStoredBatch(window.bytes, at, window.bytes.length) === BatchFault.none) return position
   }
-  return false
+  return -1
 }
 
 function couldBeBatch (bytes: Uint8Array, at: number, offset: Offset, end: number): boolean {

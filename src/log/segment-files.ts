@@ -33,8 +33,7 @@ export async function openSegment (disk: Disk, directory: string, segment: Segme
 
 /**
  * Syncs the data after the durable point, which an unclean stop may have left unsynced. The data is rewritten unchanged
- * first: after an earlier failed sync the kernel considers its pages clean, so a sync alone would succeed without
- * writing them.
+ * first, in case a sync failed and the process was killed before it could mark the log as suspect.
  */
 export async function syncSegments (
   disk: Disk,
@@ -47,9 +46,12 @@ export async function syncSegments (
   for (const segment of segments) {
     if (segment.base < (durable?.segmentBase ?? 0)) continue
     const file = segment.file ?? await disk.open(segmentPath(directory, segment.base, 'log'), 'write')
-    await writeAgain(file, segment.base === durable?.segmentBase ? durable.segmentSize : 0, segment.size)
-    await syncFile(file)
-    if (segment.file === undefined) await file.close()
+    try {
+      await writeAgain(file, segment.base === durable?.segmentBase ? durable.segmentSize : 0, segment.size)
+      await syncFile(file)
+    } finally {
+      if (segment.file === undefined) await file.close()
+    }
   }
 }
 
@@ -157,10 +159,15 @@ export async function findBatch (
   return found
 }
 
-/** Truncates the file to `size`. */
-export async function cutFile (file: DiskFile, size: number, sync: boolean): Promise<void> {
-  await file.truncate(size)
-  if (sync) await syncFile(file)
+/** Durably truncates a file that is not open. */
+export async function cutFile (disk: Disk, path: string, size: number): Promise<void> {
+  const file = await disk.open(path, 'write')
+  try {
+    await file.truncate(size)
+    await syncFile(file)
+  } finally {
+    await file.close()
+  }
 }
 
 /** Drops the index entries from `count` on, because they point at truncated bytes that other batches may replace. */
@@ -168,32 +175,40 @@ export async function cutIndexes (disk: Disk, directory: string, segment: Segmen
   for (const [kind, entryBytes] of [['index', offsetEntryBytes], ['timeindex', timeEntryBytes]] as const) {
     const path = segmentPath(directory, segment.base, kind)
     const stat = await disk.stat(path)
-    if (stat === undefined || stat.size <= count * entryBytes) continue
-    const file = await disk.open(path, 'write')
-    try {
-      await cutFile(file, count * entryBytes, true)
-    } finally {
-      await file.close()
-    }
+    if (stat !== undefined && stat.size > count * entryBytes) await cutFile(disk, path, count * entryBytes)
   }
 }
 
 /**
- * Copies a segment's first `size` bytes into a new, synced file next to it. Unlike the original, the copy has no pages
- * that a failed sync may have marked clean without writing them. The caller renames the copy.
+ * Copies a segment, or its first `size` bytes, into a new, synced file next to it. Unlike the original, the copy has no
+ * pages that a failed sync may have marked clean without writing them. The caller renames the copy.
  */
-export async function copyFile (disk: Disk, from: DiskFile, path: string, size: number): Promise<void> {
+export async function copyFile (disk: Disk, path: string, size?: number): Promise<void> {
   const freshPath = `${path}.new`
   await disk.remove(freshPath)
-  const fresh = await disk.open(freshPath, 'write')
+  const from = await disk.open(path, 'read')
+  try {
+    const stat = await from.stat()
+    await copyTo(await disk.open(freshPath, 'write'), from, size ?? stat.size)
+    await disk.setModified(freshPath, stat.modifiedMs)
+  } catch (error) {
+    // A partial copy would keep a full disk full.
+    await disk.remove(freshPath).catch(() => {})
+    throw error
+  } finally {
+    await from.close()
+  }
+}
+
+async function copyTo (fresh: DiskFile, from: DiskFile, size: number): Promise<void> {
   try {
     const buffer = new Uint8Array(Math.min(copyBytes, size))
-    for (let position = 0; position < size;) {
-      const piece = buffer.subarray(0, Math.min(buffer.length, size - position))
-      const read = await readAt(from, piece, position)
-      if (read === 0) throw Object.assign(new Error(`${path} ends at ${position}, before ${size}`), { code: 'EIO' })
-      await writeAt(fresh, [piece.subarray(0, read)], position, false)
-      position += read
+    for (let at = 0; at < size;) {
+      const read = await readAt(from, buffer.subarray(0, Math.min(buffer.length, size - at)), at)
+      if (read === 0) throw Object.assign(new Error(`${from.path} ends at ${at}, before ${size}`), { code: 'EIO' })
+      // Test the disk with the first piece. A long, futile copy could push the original out of the page cache.
+      await writeAt(fresh, [buffer.subarray(0, read)], at, at === 0 && read < size)
+      at += read
     }
     await syncFile(fresh)
   } finally {

@@ -82,11 +82,10 @@ export class Visibility {
    * Records that the offsets in `[start, end)` are hidden.
    *
    * @param settledEnd  the end of the batches that are committed and written
-   * @param syncedEnd   the offset to which a failed sync would cut the log
    */
-  hide (start: number, end: number, settledEnd: number, syncedEnd: number): void {
+  hide (start: number, end: number, settledEnd: number): void {
     const { runs } = this
-    if (runs.needsPruning) runs.prune(this.#logStart, settledEnd, [syncedEnd, ...this.#openTransactions(settledEnd)])
+    if (runs.needsPruning) runs.prune(this.#logStart, settledEnd, [...this.#openTransactions(settledEnd)])
     runs.add(start, end)
   }
 

@@ -151,11 +151,6 @@ export class Follower {
     if (Math.min(this.#verified, log.durableEnd) > this.#acknowledged) this.#respond()
   }
 
-  /** Discards the offset that the follower had to reach to end its amnesia, because it has lost entries again. */
-  forget (): void {
-    this.#mark = this.#recoveredAt = none
-  }
-
   /** Lowers the verified and acknowledged offsets after the log was truncated. */
   cut (): void {
     const end = this.#raft.log.endOffset

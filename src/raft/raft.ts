@@ -310,15 +310,6 @@ export class Raft implements Member {
   }
 
   /**
-   * Stops this member from voting and campaigning until it catches up or a timeout passes, because its log has lost
-   * acknowledged entries; see {@link Amnesia}.
-   */
-  forget (): void {
-    this.#amnesia.begin()
-    this.#follower.forget()
-  }
-
-  /**
    * Lets this voter vote and campaign again after a possible loss of entries. It now holds everything that was
    * committed when it began to listen to the leader.
    */

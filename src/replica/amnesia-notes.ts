@@ -13,13 +13,6 @@ export type AmnesiaNote = 'surely' | 'maybe'
 
 const endings = { surely: 'lost', maybe: 'unsure' } as const
 
-/** The result of {@link AmnesiaNotes.begun}. */
-export interface AmnesiaBegun extends Message {
-  readonly kind: 'amnesia-begun'
-  /** False if the marker file could not be written. */
-  readonly noted: boolean
-}
-
 /** The result of {@link AmnesiaNotes.diverged}. */
 export interface LogDiverged extends Message {
   readonly kind: 'log-diverged'
@@ -37,7 +30,7 @@ export class AmnesiaNotes {
   readonly #disk: Disk
   readonly #directory: string
   readonly #onError: (error: unknown) => void
-  /** Serializes the file operations, so that the write of a marker file cannot finish after its removal. */
+  /** Serializes the file operations, so that an earlier removal cannot undo the write of a marker file. */
   #last: Promise<void> = Promise.resolve()
 
   /**
@@ -59,6 +52,7 @@ export class AmnesiaNotes {
 
   /** Writes the marker file which says that entries are, or may be, lost. It is durable when the promise resolves. */
   async write (note: AmnesiaNote): Promise<void> {
+    await this.#last
     await this.#create(this.#path(note))
   }
 
@@ -82,12 +76,6 @@ export class AmnesiaNotes {
   /** The folder in which a discarded, damaged log is kept. */
   get damagedDirectory (): string {
     return `${this.#directory}.damaged`
-  }
-
-  /** Records that the log may have lost entries. Posts {@link AmnesiaBegun}. */
-  readonly begun: Effect = {
-    run: post =>
-      this.#next(async () => await this.write('maybe'), noted => post({ kind: 'amnesia-begun', noted } as AmnesiaBegun))
   }
 
   /** Records that the log conflicts with the group's log and must be discarded. Posts {@link LogDiverged}. */

@@ -1,11 +1,11 @@
 /**
  * Keeps a marker file on disk for as long as a replica may lack acknowledged entries (amnesia), because the next start
- * could not detect the loss otherwise. A failed write or removal of the file is retried while it is still needed.
+ * could not detect the loss otherwise. A failed removal of the file is retried.
  */
 import { assert } from '../base/assert.ts'
 import type { Effect, Message } from '../base/effect.ts'
 import type { Offset } from '../base/domain/ids.ts'
-import type { AmnesiaBegun, AmnesiaOver, LogDiverged } from './amnesia-notes.ts'
+import type { AmnesiaOver, LogDiverged } from './amnesia-notes.ts'
 import type { Outbox } from '../runtime/actor.ts'
 
 interface NoteAgain extends Message {
@@ -14,10 +14,9 @@ interface NoteAgain extends Message {
 const noteAgain: NoteAgain = { kind: 'note-again' }
 const noteRetryMs = 1000
 
-export type AmnesiaMessage = AmnesiaBegun | AmnesiaOver | NoteAgain | LogDiverged
+export type AmnesiaMessage = AmnesiaOver | NoteAgain | LogDiverged
 
 export interface AmnesiaEffects {
-  readonly begun: Effect
   readonly over: Effect
   readonly diverged: Effect
 }
@@ -26,7 +25,7 @@ export class ReplicaAmnesia {
   readonly #notes: AmnesiaEffects | undefined
   /** Whether the replica may have lost acknowledged entries and has not recovered yet. */
   lasts: boolean
-  /** Whether the marker file for lost entries is on disk, or is being written or removed. */
+  /** Whether the marker file for lost entries is on disk, or is being removed. */
   noted: boolean
   /** Why the log is being discarded; undefined if it is not. */
   #discardReason: string | undefined
@@ -36,12 +35,6 @@ export class ReplicaAmnesia {
     this.#notes = notes
     this.lasts = lasts
     this.noted = noted
-  }
-
-  begin (out: Outbox): void {
-    this.lasts = true
-    this.noted = this.#notes !== undefined
-    if (this.#notes !== undefined) out.effect(this.#notes.begun)
   }
 
   /** Records that the replica may vote again, and removes the marker file for lost entries. */
@@ -80,17 +73,12 @@ export class ReplicaAmnesia {
   /** @throws when the log must be discarded, so that the actor restarts with an empty log */
   handle (message: AmnesiaMessage, out: Outbox): void {
     switch (message.kind) {
-      case 'amnesia-begun':
-        if (!message.noted && this.lasts) out.timer(noteRetryMs, noteAgain)
-        break
       case 'amnesia-over':
-        // Amnesia may have begun again meanwhile.
-        if (this.lasts) break
         if (message.noted) this.noted = false
         else out.timer(noteRetryMs, noteAgain)
         break
       case 'note-again':
-        out.effect(this.lasts ? this.#notes!.begun : this.#notes!.over)
+        out.effect(this.#notes!.over)
         break
       case 'log-diverged':
         if (!message.noted) {

@@ -16,7 +16,6 @@ import type { Message } from '../base/effect.ts'
 import type { Offset, Term } from '../base/domain/ids.ts'
 import { encodeInPlace } from '../base/encoding/msgpack.ts'
 import type { LogEvent } from '../log/log.ts'
-import { isOnlyVoter } from '../raft/configuration.ts'
 import { logStartBatch } from '../record/control-record.ts'
 import { ValueBatch } from '../record/value-batch.ts'
 import type { Outbox } from '../runtime/actor.ts'
@@ -157,7 +156,6 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
     else {
       if (message.kind === 'turn-end' && this.#gathered.length > 0) this.#write(out)
       event = this.#replica.receive(message as ReplicaMessage, out)
-      if (event === 'ready') this.#checkApplied()
       // A log that rejects appends checks for free space only during maintenance.
       if (this.#replica.log.needsMaintenance) this.#scheduleMaintenance(out)
     }
@@ -181,17 +179,6 @@ export class StateMachineHost<Entry, Machine extends StateMachine<Entry>> implem
       this.#term = term
       if (this.#trimming.hasWork) this.#scheduleMaintenance(out)
       this.#options.led(out, now)
-    }
-  }
-
-  /**
-   * Throws if the only voter's log has lost applied entries, which is possible unless every write is synced. No other
-   * replica can resend them, so the actor restarts and recovers from its files.
-   */
-  #checkApplied (): void {
-    const { log, configuration, self } = this.#replica
-    if (log.logEndOffset < this.#entries.appliedEnd && isOnlyVoter(configuration, self)) {
-      throw new Error('the only replica has lost entries that were applied')
     }
   }
 

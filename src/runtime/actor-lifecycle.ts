@@ -54,7 +54,6 @@ export class ActorLifecycle {
   readonly cells: (Cell | undefined)[] = []
   readonly #host: LifecycleHost
   readonly #leaving = new Map<ActorId, Leaving>()
-  #closeFailures = 0
 
   constructor (host: LifecycleHost) {
     this.#host = host
@@ -85,10 +84,9 @@ export class ActorLifecycle {
    * Ends message delivery to all actors, then closes a limited number of them at a time. If thousands of logs synced
    * together, each would exceed its time limit.
    * @param onStopped  called for each actor that has closed
-   * @returns whether all actors have closed without an error
+   * @returns whether all actors have closed without an error, including those that were waiting for a restart
    */
   async stopAll (onStopped: () => void): Promise<boolean> {
-    const failuresBefore = this.#closeFailures
     const cells = this.cells.filter(cell => cell !== undefined)
     for (const cell of cells) this.#end(cell, ActorState.dead, 'dead')
     const left = cells.values()
@@ -99,7 +97,7 @@ export class ActorLifecycle {
         onStopped()
       }
     }))
-    return this.#closeFailures === failuresBefore
+    return !cells.some(cell => cell.isUnclosed)
   }
 
   async leave (id: ActorId): Promise<void> {
@@ -156,15 +154,19 @@ export class ActorLifecycle {
         self: cell.self,
         incarnation: cell.incarnation,
         attempt: cell.attempt,
-        fresh: version === 1
+        fresh: version === 1,
+        mustRecover: () => {
+          cell.isUnclosed = true
+        }
       }
       actor = await cell.factory(context)
+      cell.isUnclosed = false
     } catch (error) {
       if (cell.effectEpoch === effectEpoch) this.#retry(cell, error)
       return
     }
     if (cell.effectEpoch !== effectEpoch) {
-      if (actor.close !== undefined) await this.#closeActor(cell.self, actor)
+      if (actor.close !== undefined) await this.#closeActor(cell, actor)
       return
     }
     cell.runningSince = this.#host.begin()
@@ -223,12 +225,13 @@ export class ActorLifecycle {
   async #close (cell: Cell): Promise<void> {
     const { actor } = cell
     cell.actor = undefined
-    if (actor?.close !== undefined) cell.closing = this.#closeActor(cell.self, actor)
+    if (actor?.close !== undefined) cell.closing = this.#closeActor(cell, actor)
     await cell.launching
     await cell.closing
   }
 
-  async #closeActor (id: ActorId, actor: Actor<Message>): Promise<void> {
+  async #closeActor (cell: Cell, actor: Actor<Message>): Promise<void> {
+    const id = cell.self
     const { limits, onEvent, scheduler } = this.#host
     const cancel = scheduler.later(
       limits.closeMs,
@@ -237,7 +240,7 @@ export class ActorLifecycle {
     try {
       await actor.close!()
     } catch (error) {
-      this.#closeFailures++
+      cell.isUnclosed = true
       onEvent({ kind: 'actor-close-failed', actor: id, error: error as Error })
     }
     cancel()

@@ -247,6 +247,11 @@ export class ActorSystem implements CellHost {
     return isBusy
   }
 
+  /** The number of actors that are down because their files could not be closed or recovered. */
+  get unrecoveredCount (): number {
+    return this.#lifecycle.cells.filter(cell => cell?.isUnclosed === true && cell.attempt > 0).length
+  }
+
   stats (): SystemStats {
     return {
       actors: this.#cells.filter(cell => cell !== undefined).length,

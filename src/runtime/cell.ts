@@ -17,6 +17,8 @@ export interface ActorContext {
   readonly attempt: number
   /** Whether the actor has never run in this process before, on any thread. */
   readonly fresh: boolean
+  /** Declares that the actor's files may not have been closed, so that no stop is clean until the factory succeeds. */
+  readonly mustRecover: () => void
 }
 
 /** Thrown by a factory when a retry would not help. The runtime then gives the actor up. */
@@ -67,6 +69,8 @@ export class Cell implements Outbox {
   attempt = 0
   /** The time at which the current incarnation began to run. */
   runningSince = 0
+  /** Whether the last `close` failed, or {@link ActorContext.mustRecover} was called, and no start has followed. */
+  isUnclosed = false
   /** Whether the cell is in the run queue. */
   queued = false
   wantsTurnEnd = false

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
+import { silentLogger } from '../../src/base/logging/logger.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { CleanerQueue } from '../../src/broker/cleaner-queue.ts'
 import { type Disk, RealDisk } from '../../src/disk/disk.ts'
@@ -20,7 +21,8 @@ function queueOf (
     await new Promise(setImmediate)
   }
   const clock = { ...systemClock, monotonicMs: () => nowMs }
-  const ports = { disk, diskIsShared: disk instanceof RealDisk, clock, random: seededRandom(1), sleep }
+  const log = { logger: silentLogger, flush: () => {}, close: async () => {} }
+  const ports = { disk, log, diskIsShared: disk instanceof RealDisk, clock, random: seededRandom(1), sleep }
   return new CleanerQueue({ ports, slots, memoryBytes: 1 << 20, bytesPerSecond })
 }
 

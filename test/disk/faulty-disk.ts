@@ -31,7 +31,12 @@ export interface FaultyDiskOptions {
   /** How long an operation takes; default 0. */
   readonly delayMs?: (operation: DiskOperation, path: string) => number
   readonly wallMs?: () => number
+  /** Whether new blocks whose first write failed stay unwritten, even if a later write and its sync succeed. */
+  readonly keepsFailedExtents?: boolean
 }
+
+/** The chance with which a crash or a failed sync loses everything that it can. */
+export const losingAll: RandomSource = { next: () => 0, uint32: () => 0 }
 
 interface InFlightWrite {
   readonly file: FaultyFile
@@ -146,6 +151,24 @@ export class FaultyDisk implements Disk {
     for (const [path] of this.#names.entries()) this.#names.delete(path)
     for (const [path, file] of durable) this.#names.set(path, file)
     return new FaultyDisk(this.#options, this)
+  }
+
+  /**
+   * The kernel fails to write all dirty pages in the background. Reads still see them, and each file's next sync fails.
+   * @returns whether there were any
+   */
+  failWriteback (random = this.#random): boolean {
+    const dirty = this.#names.entries().filter(([, file]) => file.unsyncedFrom < Infinity)
+    for (const [, file] of dirty) {
+      this.syncFailed(file, file.lastChange, random)
+      file.hasUnreportedError = true
+    }
+    return dirty.length > 0
+  }
+
+  /** The kernel evicts the pages that it had failed to write. */
+  dropFailedPages (): void {
+    for (const [, file] of this.#names.entries()) file.dropCleanPages()
   }
 
   async open (path: string, mode: 'read' | 'write'): Promise<DiskFile> {
@@ -297,8 +320,8 @@ export class FaultyDisk implements Disk {
     }
   }
 
-  syncFailed (file: FaultyFile, last: number): void {
-    if (this.#random !== undefined) file.syncFailed(last, this.#random)
+  syncFailed (file: FaultyFile, last: number, random = this.#random): void {
+    if (random !== undefined) file.syncFailed(last, random, this.#options.keepsFailedExtents === true)
   }
 
   #turn (operation: DiskOperation, path: string): Promise<void> {
@@ -402,7 +425,9 @@ class OpenFaultyFile implements DiskFile {
     this.#disk.later('sync', this.path, error => {
       if (error !== undefined) this.#disk.syncFailed(this.#file, last)
       else if (this.#disk.canCrash) this.#file.synced(last, before)
-      finish(error)
+      const { hasUnreportedError } = this.#file
+      this.#file.hasUnreportedError = false
+      finish(error ?? (hasUnreportedError ? failure('EIO', this.path) : undefined))
     })
   }
 

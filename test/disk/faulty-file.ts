@@ -31,6 +31,10 @@ export class FaultyFile {
   #changes: Change[] = []
   /** How many changes there were before the first of `#changes`. */
   #settled = 0
+  /** The ranges that read as zeros from the disk whatever is written to them, until the file is truncated. */
+  #unwritten: Array<readonly [from: number, end: number]> = []
+  /** Whether the kernel has failed to write pages in the background, which the next sync reports. */
+  hasUnreportedError = false
 
   constructor (id: number, canCrash: boolean) {
     this.id = id
@@ -55,6 +59,7 @@ export class FaultyFile {
 
   truncate (size: number): void {
     this.current.truncate(size)
+    this.#unwritten = this.#unwritten.map(([from, end]) => [from, Math.min(end, size)])
     if (this.#durable !== undefined) this.#changes.push({ size })
   }
 
@@ -69,8 +74,24 @@ export class FaultyFile {
   }
 
   /** A sync failed: the pages are marked clean, so no later sync writes them either. Some got through. */
-  syncFailed (last: number, random: RandomSource): void {
-    for (const change of this.#take(last)) if (change.isDurable ?? random.next() < 0.5) apply(this.#durable!, change)
+  syncFailed (last: number, random: RandomSource, keepsExtents: boolean): void {
+    const durable = this.#durable!
+    for (const change of this.#take(last)) {
+      if (change.isDurable ?? random.next() >= 0.5) apply(durable, change)
+      else if (keepsExtents && 'bytes' in change) {
+        this.#unwritten.push([Math.max(change.position, durable.size), change.position + change.bytes.length])
+      }
+    }
+  }
+
+  /** Evicts the clean pages, so that reads see what the disk holds, and the changes that wait for a sync. */
+  dropCleanPages (): void {
+    this.current = copyOf(this.#durable!)
+    for (const [from, end] of this.#unwritten) {
+      const bytes = Math.min(end, this.current.size) - from
+      if (bytes > 0) this.current.write(new Uint8Array(bytes), from)
+    }
+    for (const change of this.#changes) apply(this.current, change)
   }
 
   #take (last: number): Change[] {
@@ -94,6 +115,7 @@ export class FaultyFile {
       }
     }
     this.#take(this.lastChange)
-    this.current = copyOf(this.#durable!)
+    this.hasUnreportedError = false
+    this.dropCleanPages()
   }
 }

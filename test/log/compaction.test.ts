@@ -339,15 +339,20 @@ t.test('a round tries a full disk again after a while, even if no more is free',
   t.match(await compact(host), { state: 'done' })
 })
 
-t.test('under os, a sync that failed for lack of space is not reported as a full disk for ever', async t => {
-  const { host, disk } = await logOf([[put('a', 'x'), put('a', 'y')]], { config: { flush: 'os' } })
+t.test('under os, compaction resumes after a failed sync', async t => {
+  const config = { flush: 'os' } as const
+  const { host, disk } = await logOf([[put('a', 'x'), put('a', 'y')]], { config })
   host.append(put('b', 'x'))
-  await host.settle(() => host.idle)
+  await host.flush()
   disk.fault = (operation, path) => operation === 'sync' && path.endsWith('.log') ? 'ENOSPC' : undefined
   t.same(await compact(host), { state: 'full' })
+  await host.settle(() => host.events.includes('broken'))
   disk.fault = undefined
-  t.same(await compact(host), { state: 'unsynced' })
-  t.same(await offsets(host, disk), [0, 1, 2])
+  await host.log.close()
+  const again = await LogHost.open({ directory, disk, config })
+  await again.flush()
+  t.match(await compact(again), { state: 'done' })
+  t.same(await offsets(again, disk), [1, 2])
 })
 
 t.test('a slow round delays no truncation, and ends with a reset or a close', async t => {

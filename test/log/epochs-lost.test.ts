@@ -12,7 +12,7 @@ import { LeaderEpochs } from '../../src/log/leader-epochs.ts'
 import { defaultLogConfig, Log, type LogConfig, type OpenedLog } from '../../src/log/log.ts'
 import { epochsFormatVersion } from '../../src/log/recovery.ts'
 import { segmentPath } from '../../src/log/segment.ts'
-import { FaultyDisk } from '../disk/faulty-disk.ts'
+import { FaultyDisk, losingAll } from '../disk/faulty-disk.ts'
 import { batchOf, LogHost } from './kit.ts'
 
 const directory = '/data/topics/t-0'
@@ -272,7 +272,7 @@ for (const { when, moments } of [{ when: 'written', moments: 20 }, { when: 'unde
     // So many that their index entries are saved: what stands before the last one is not read again.
     const terms = [1, 1, ...Array<number>(600).fill(5)]
     for (const operations of Array(moments).keys()) {
-      const disk = new FaultyDisk({ random: seededRandom(1) })
+      const disk = new FaultyDisk({ random: losingAll })
       const config: Partial<LogConfig> = { flush: 'interval', flushIntervalMs: 1, indexIntervalBytes: 1 }
       const host = await LogHost.open({ directory, disk, bootId: 'a', config })
       for (const term of terms.slice(0, 2)) host.append(batchOf(1, 40), term)
@@ -285,7 +285,7 @@ for (const { when, moments } of [{ when: 'written', moments: 20 }, { when: 'unde
       disk.delayMs = (_, file) => when === 'under way' && file.endsWith('index') ? 1 : 0
       host.log.checkpoint(host)
       if (when === 'written') await host.waitFor('none')
-      let left = operations
+      let left = Infinity
       const stopped = new Promise<FaultyDisk>(resolve => {
         disk.fault = (operation, file) => {
           if (operation === 'sync' && file.endsWith('.log')) return 'EIO'
@@ -294,8 +294,10 @@ for (const { when, moments } of [{ when: 'written', moments: 20 }, { when: 'unde
         }
       })
       host.log.maintain(20, host)
-      await host.waitFor('cut')
-      host.drain()
+      await host.waitFor('broken')
+      disk.dropFailedPages()
+      left = 3 * operations
+      host.log.close().catch(() => {})
       const again = await LogHost.open({ directory, disk: await stopped, config, bootId: 'a' })
       t.strictSame(termsIn(again.log), terms.slice(0, again.log.logEndOffset), `after ${operations} operations`)
     }

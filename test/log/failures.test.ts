@@ -6,7 +6,7 @@ import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { StateSnapshots } from '../../src/log/state-snapshots.ts'
 import { offsetName, offsetOfName } from '../../src/log/segment.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
-import { FaultyDisk } from '../disk/faulty-disk.ts'
+import { FaultyDisk, losingAll } from '../disk/faulty-disk.ts'
 import { batchOf, CountingDisk, LogHost, readAll } from './kit.ts'
 
 const directory = '/data/topics/t-0'
@@ -39,24 +39,6 @@ t.test('a failed sync cuts what was not durable, and a later power loss keeps wh
   const again = await LogHost.open({ directory, disk: disk.crash(), bootId: 'b' })
   t.equal(again.log.logEndOffset, 3)
   t.equal(again.log.termAt(2 as Offset), 2)
-})
-
-t.test('under interval a failed background sync cuts to what was synced before', async t => {
-  const disk = new FaultyDisk({ random: seededRandom(2) })
-  const host = await LogHost.open({ directory, disk, config: { flush: 'interval', flushIntervalMs: 10 } })
-  host.append(batchOf(1, 50))
-  await host.flush()
-  host.log.maintain(1000, host)
-  await host.settle(() => host.events.includes('none'))
-  host.append(batchOf(1, 50))
-  await host.flush()
-  disk.fault = operation => operation === 'sync' ? 'EIO' : undefined
-  host.log.maintain(2000, host)
-  await host.settle(() => host.events.includes('cut'))
-  t.equal(host.log.logEndOffset, 1)
-  await host.settle(() => host.events.includes('broken'))
-  t.equal(host.log.rejection, 'broken', 'a disk that syncs nothing cannot be repaired')
-  await host.log.close()
 })
 
 for (const flush of ['always', 'os'] as const) {
@@ -277,10 +259,10 @@ t.test('under os a sync claims only the segments that were synced, whatever roll
   t.same([again.log.logStartOffset, again.log.logEndOffset], [3, 4])
 })
 
-t.test('under interval a repair removes producer states of what it cuts', async t => {
-  const disk = new FaultyDisk({ random: seededRandom(2) })
+t.test('under interval, recovery removes the producer states of batches that a failed sync has lost', async t => {
+  const disk = new FaultyDisk({ random: losingAll })
   const config = { flush: 'interval', flushIntervalMs: 10 } as const
-  const host = await LogHost.open({ directory, disk, config, bootId: 'a' })
+  let host = await LogHost.open({ directory, disk, config, bootId: 'a' })
   const put = async (term: number): Promise<void> => {
     host.append(batchOf(1, 50), term)
     await host.flush()
@@ -298,7 +280,10 @@ t.test('under interval a repair removes producer states of what it cuts', async 
   let fails = 1
   disk.fault = operation => operation === 'sync' && fails-- > 0 ? 'EIO' : undefined
   host.log.maintain(2000, host)
-  await host.settle(() => host.events.includes('ready'))
+  await host.settle(() => host.events.includes('broken'))
+  disk.dropFailedPages()
+  await t.rejects(host.log.close(), /has lost records/)
+  host = await LogHost.open({ directory, disk, config, bootId: 'a' })
   t.equal(host.log.logEndOffset, 1)
   for (let i = 0; i < 3; i++) await put(2)
   const seen: unknown[] = []

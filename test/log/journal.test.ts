@@ -7,6 +7,7 @@ import { RecordBuilder, recordsOf } from '../../src/log/journal/journal-format.t
 import { journalPace, ThreadJournals } from '../../src/log/journal/thread-journals.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { adjust } from '../sim/undo.ts'
+import { stored } from './compaction-kit.ts'
 import { batchOf, LogHost } from './kit.ts'
 
 const identity = '/d/meta/identity'
@@ -15,7 +16,7 @@ const turn = async (): Promise<void> => await new Promise(resolve => setImmediat
 
 /** A data folder with four logs on one thread. Its disk completes all work before the next turn of the loop. */
 class Folder {
-  disk = new FaultyDisk({ random: seededRandom(1) })
+  disk = new FaultyDisk({ random: seededRandom(1), keepsFailedExtents: true })
   journals!: ThreadJournals
   hosts: LogHost[] = []
   isAllowed = true
@@ -94,6 +95,25 @@ t.test('logs that sync together share one synced write, and a clean stop leaves 
   t.same([...folder.files('journal-'), ...folder.files('.ticket')], [])
   t.equal(folder.disk.descriptors.size, 0)
 })
+
+for (const ending of ['close', 'kill']) {
+  t.test(`replay after a failed sync does not write into the blocks that failed: ${ending}`, async t => {
+    const folder = await Folder.open(t)
+    // The journaled groups must lie beyond the preallocated zeros.
+    for (const { log } of folder.hosts) log.configure({ ...log.config, segmentBytesMax: 4096 })
+    await folder.write(20)
+    for (const { log } of folder.hosts) log.configure({ ...log.config, segmentBytesMax: 1 << 20 })
+    await folder.write(20)
+    t.ok(folder.disk.failWriteback())
+    await folder.tick(2 * journalPace.idleTicks + 1)
+    if (ending === 'close') { for (const { log } of folder.hosts) await log.close() }
+    folder.disk = folder.disk.kill()
+    folder.start()
+    for (let i = 0; i < 4; i++) await folder.openLog(i)
+    folder.losePower()
+    for (let i = 0; i < 4; i++) t.equal((await stored(await folder.openLog(i), folder.disk)).length, 40)
+  })
+}
 
 const withoutJournal: Readonly<Record<string, (folder: Folder) => void>> = {
   'for two logs': folder => folder.hosts.splice(2),

@@ -1,6 +1,7 @@
 /**
  * Drives a log as its actor would: effects run after the call that emitted them, and completions return as messages.
  */
+import { setImmediate } from 'node:timers/promises'
 import type { Effect, EffectSink, Message } from '../../src/base/effect.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
@@ -12,6 +13,7 @@ import {
   type LogConfig,
   type LogEvent,
   type LogMessage,
+  type LogOptions,
   type LogReplay,
   type ReadPlan
 } from '../../src/log/log.ts'
@@ -33,7 +35,7 @@ import { FaultyDisk } from '../disk/faulty-disk.ts'
 
 const timeoutMs = Number(process.env.LOG_PATIENCE_MS ?? 10_000)
 
-export interface OpenInput {
+export interface OpenInput extends Pick<LogOptions, 'onLoss' | 'unmarked'> {
   readonly clock?: Clock
   readonly directory: string
   readonly disk: Disk
@@ -64,15 +66,10 @@ export class LogHost implements EffectSink {
 
   static async open (input: OpenInput): Promise<LogHost> {
     const opened = await Log.open({
-      directory: input.directory,
-      disk: input.disk,
+      ...input,
       pool: input.pool ?? new BlockPool(1 << 20, 4096),
       clock: input.clock ?? systemClock,
-      journals: input.journals,
-      config: { ...defaultLogConfig, ...input.config },
-      ...(input.cleaner === undefined ? {} : { cleaner: input.cleaner }),
-      ...(input.bootId === undefined ? {} : { bootId: input.bootId }),
-      ...(input.keptFrom === undefined ? {} : { keptFrom: input.keptFrom })
+      config: { ...defaultLogConfig, ...input.config }
     }, input.replay)
     if (opened.state === 'damaged') throw new Error(`damaged: ${opened.damage.reason}`)
     const host = new LogHost(opened.log)
@@ -118,6 +115,12 @@ export class LogHost implements EffectSink {
       await this.#posted()
     }
     throw new Error('what was waited for never came')
+  }
+
+  /** Lets a disk that takes no time complete all work, including that which posts no message. */
+  async rest (): Promise<void> {
+    await this.settle(() => this.idle)
+    await setImmediate()
   }
 
   /** Resolves when a completion arrives; fails if none does for long. */

@@ -1,9 +1,8 @@
 /** Syncs under `interval` that complete late: after a disk failure, a truncation or a reset of the log. */
 import t from 'tap'
 import { setImmediate } from 'node:timers/promises'
-import { seededRandom } from '../../src/base/prng.ts'
 import type { Offset, Term } from '../../src/base/domain/ids.ts'
-import { type DiskOperation, FaultyDisk } from '../disk/faulty-disk.ts'
+import { type DiskOperation, FaultyDisk, losingAll } from '../disk/faulty-disk.ts'
 import { batchOf, LogHost } from './kit.ts'
 
 const directory = '/data/topics/t-0'
@@ -17,7 +16,7 @@ class HoldingDisk extends FaultyDisk {
   constructor () {
     const held: (() => void)[] = []
     super({
-      random: seededRandom(1),
+      random: losingAll,
       schedule: (delayMs, work) => {
         if (delayMs > 0) held.push(work)
         else queueMicrotask(work)
@@ -90,26 +89,18 @@ t.test('a sync asked for while the log is truncated claims nothing of what is cu
   t.equal(again.log.logEndOffset, 5)
 })
 
-t.test('a sync that ends well after a failed write does not make durable what that cut', async t => {
+t.test('a write that fails during a sync cuts only its own batch', async t => {
   const { host, disk } = await syncing()
   let fails = 1
   disk.fault = operation => operation === 'write' && fails-- > 0 ? 'EIO' : undefined
   host.append(batchOf(1, 50))
   host.log.flush(host)
   await host.settle(() => host.events.includes('cut'))
-  t.equal(host.log.logEndOffset, 0, 'nothing was surely synced')
+  t.equal(host.log.logEndOffset, 10)
   disk.release()
   await host.settle(() => host.events.includes('ready'))
-  await put(host, 1)
-  fails = 1
-  disk.fault = operation => operation === 'sync' && fails-- > 0 ? 'EIO' : undefined
-  host.events.length = 0
-  host.log.maintain(2000, host)
-  await host.settle(() => host.events.includes('cut'))
-  t.equal(host.log.logEndOffset, 0, 'the one batch was not synced either')
-  await host.settle(() => host.events.includes('ready'))
   const again = await LogHost.open({ directory, disk: disk.crash(), config, bootId: 'b' })
-  t.equal(again.log.logEndOffset, 0)
+  t.equal(again.log.logEndOffset, 10)
 })
 
 t.test('a sync of the old files that fails does not hide that a log has begun anew', async t => {
@@ -136,7 +127,7 @@ t.test('a sync of the old files that fails does not hide that a log has begun an
   t.same([again.log.logStartOffset, again.log.logEndOffset, again.log.lastTerm], [100, 102, 8])
 })
 
-t.test('the start that is asked for does not outlive the batches that a failed sync cuts', async t => {
+t.test('the start that is asked for does not outlive the batches that a failed sync loses', async t => {
   const { host, disk } = await opened()
   await put(host, 10)
   disk.holds = 'sync'
@@ -148,11 +139,12 @@ t.test('the start that is asked for does not outlive the batches that a failed s
   let fails = 1
   disk.fault = operation => operation === 'sync' && fails-- > 0 ? 'EIO' : undefined
   disk.release()
-  await host.settle(() => host.events.includes('ready'))
-  host.log.maintain(2000, host)
-  await rest(host)
-  t.same([host.log.logStartOffset, host.log.logEndOffset, host.log.needsMaintenance], [0, 0, false])
-  await put(host, 12)
+  await host.settle(() => host.events.includes('broken'))
+  disk.dropFailedPages()
+  await t.rejects(host.log.close(), /has lost records/)
+  const again = await LogHost.open({ directory, disk, config, bootId: 'a' })
+  t.same([again.log.logStartOffset, again.log.logEndOffset, again.log.needsMaintenance], [0, 0, false])
+  await put(again, 12)
   const killed = await LogHost.open({ directory, disk: disk.kill(), config, bootId: 'a' })
   t.same([killed.log.logStartOffset, killed.log.logEndOffset], [0, 12], 'none of the new ones was deleted')
 })

@@ -57,8 +57,8 @@ t.test('the entry is not durable while its sync is under way', async t => {
   t.same(syncs, [0], 'later ones are as before')
 })
 
-t.test('a disk that fails the sync: `os` goes on, `interval` cuts', async t => {
-  for (const [flush, event, end] of [['os', 'durable', 3], ['interval', 'cut', 0]] as const) {
+t.test('an entry whose sync fails is cut, and the log goes on', async t => {
+  for (const flush of ['os', 'interval'] as const) {
     const { host, disk, append } = await opened(flush)
     let fails = 1
     disk.fault = operation => operation === 'sync' && fails-- > 0 ? 'EIO' : undefined
@@ -66,13 +66,13 @@ t.test('a disk that fails the sync: `os` goes on, `interval` cuts', async t => {
     host.log.syncAppended()
     host.log.flush(host)
     await host.settle(() => host.events.some(one => one !== 'none'))
-    t.equal(host.events.find(one => one !== 'none'), event)
-    t.equal(host.log.logEndOffset, end)
+    t.equal(host.events.find(one => one !== 'none'), 'cut')
+    t.equal(host.log.logEndOffset, 0)
     await host.settle(() => host.log.rejection === undefined)
     append(2)
     host.log.syncAppended()
     await host.flush()
-    t.equal(host.log.durableEndOffset, end + 2)
+    t.equal(host.log.durableEndOffset, 2)
   }
 })
 

@@ -414,43 +414,6 @@ t.test('what a new leader calls committed is not the whole of it before it has c
   t.notOk(member.raft.amnesia)
 })
 
-t.test('it may forget again, and what it knew about the first time is worth nothing then', async t => {
-  const { group, member } = withAmnesia('maybe')
-  group.run(12)
-  t.notOk(member.raft.amnesia)
-  group.at(1).propose('d')
-  group.settle()
-  member.log.cutTo(2 as Offset) // a sync failed, and the disk had kept less than it said
-  member.raft.forget()
-  member.raft.cut()
-  member.raft.durable()
-  t.ok(member.raft.amnesia)
-  group.run(12)
-  t.notOk(member.raft.amnesia)
-  t.equal(member.log.durableEnd, 4)
-  member.restart({ amnesia: 'surely' })
-  member.raft.forget()
-  for (let i = 0; i < 500; i++) member.raft.tick()
-  t.ok(member.raft.amnesia, 'who surely has forgotten does not become one who may have')
-})
-
-t.test('who sleeps, and whose disk takes back what it acknowledged, wakes and gets it again', async t => {
-  const group = led()
-  for (const text of ['b', 'c']) group.at(1).propose(text)
-  group.settle()
-  group.run(12)
-  t.same(sleepers(group), [1, 2, 3])
-  const { log, raft } = group.at(3)
-  log.cutTo(1 as Offset)
-  raft.forget()
-  raft.cut()
-  raft.durable()
-  group.run(60)
-  t.equal(log.endOffset, 3)
-  t.notOk(raft.amnesia)
-  t.same(sleepers(group), [1, 2, 3])
-})
-
 t.test('an idle group: it may vote again when the leader says that all is committed', async t => {
   const { group, member } = withAmnesia('surely', 3)
   group.run(60)

@@ -27,7 +27,7 @@ t.test('surely goes before maybe, and both are over once the log is whole', asyn
   t.equal(await logs.notes('b', 2).read(), undefined, 'gone with its log')
 })
 
-t.test('a note outlives a loss of power, and one that is taken back at once does not come after that', async t => {
+t.test('a note outlives a loss of power, and a removal that was already in flight', async t => {
   const disk = new FaultyDisk({ random: seededRandom(1) })
   await disk.makeFolder('/d')
   await new AmnesiaNotes(disk, '/d/a', () => {}).write('maybe')
@@ -35,14 +35,12 @@ t.test('a note outlives a loss of power, and one that is taken back at once does
   const errors: unknown[] = []
   const notes = new AmnesiaNotes(after, '/d/a', error => errors.push(error))
   t.equal(await notes.read(), 'maybe')
-  for (let round = 0; round < 3; round++) {
-    notes.begun.run(() => {})
-    notes.over.run(() => {})
-  }
-  for (let turn = 0; turn < 50; turn++) await new Promise(resolve => setImmediate(resolve))
-  t.equal(await notes.read(), undefined)
+  notes.over.run(() => {})
+  await notes.write('maybe')
+  await notes.settled()
+  t.equal(await notes.read(), 'maybe')
   after.fault = () => 'EIO'
-  notes.begun.run(() => {})
+  notes.over.run(() => {})
   for (let turn = 0; turn < 10; turn++) await new Promise(resolve => setImmediate(resolve))
   t.match(errors, [{ code: 'EIO' }], 'a disk that fails is told')
 })

@@ -101,8 +101,7 @@ class Chaos {
       case 8: {
         if (node === undefined) break
         this.deeds.push(`fault ${node.member}`)
-        // Without a sync for each write, one that fails takes back what was acknowledged: nothing to count on.
-        const kind = this.#picks([this.#isWeak ? 'write' : 'sync', 'write', 'read', 'rename', 'sync-folder'])
+        const kind = this.#picks(['sync', 'write', 'read', 'rename', 'sync-folder'])
         let left = 1 + this.#below(2)
         node.disk.fault = operation => operation === kind && left-- > 0 ? 'EIO' : undefined
         break

@@ -250,10 +250,11 @@ t.test('a sync that fails behind `interval` takes back what was acknowledged: su
   const [leader, one, other] = [cluster.leader!, ...cluster.followers] as [Node<Values>, Node<Values>, Node<Values>]
   // Committed by the leader and one, of whom the second loses it.
   cluster.links.apart.add(other.member)
-  failSyncs(one, 1)
+  one.loseUnsynced()
   cluster.propose(4)
   await cluster.until(() => leader.replica.highWatermark === 9, 'it is committed')
   await cluster.until(() => one.log.logEndOffset === 5, 'it is lost', 3000)
+  t.match(one.crashes.splice(0), [/has lost records/, /EIO/])
   leader.crash(false)
   cluster.links.apart.clear()
   cluster.tellPeers(leader.member, false)

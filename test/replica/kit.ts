@@ -25,7 +25,7 @@ import type { RaftLimits } from '../../src/raft/options.ts'
 import { raftMessageBytes, readRaftMessage, writeRaftMessage } from '../../src/raft/wire.ts'
 import { ActorSystem } from '../../src/runtime/actor-system.ts'
 import type { Actor } from '../../src/runtime/actor.ts'
-import { FaultyDisk } from '../disk/faulty-disk.ts'
+import { FaultyDisk, losingAll } from '../disk/faulty-disk.ts'
 import { VirtualScheduler } from '../runtime/virtual-scheduler.ts'
 import { type BatchSeen, splitBatches } from '../log/kit.ts'
 
@@ -115,6 +115,18 @@ export class Node<State extends DerivedState = DerivedState> {
     return this.running && this.#made === this.starts
   }
 
+  /** The next sync of the log fails, and the kernel at once drops the pages that it has not written. */
+  loseUnsynced (): void {
+    const { disk } = this
+    disk.fault = (operation, path) => {
+      if (operation !== 'sync' || !path.endsWith('.log')) return undefined
+      disk.fault = undefined
+      disk.failWriteback(losingAll)
+      disk.dropFailedPages()
+      return 'EIO'
+    }
+  }
+
   start (): void {
     const { scheduler, options, owner } = this.cluster
     const { disk } = this
@@ -186,6 +198,7 @@ export class Node<State extends DerivedState = DerivedState> {
         clock: scheduler.clock,
         config,
         bootId: `boot ${this.#boot}`,
+        onLoss: async () => await notes.write('maybe'),
         keptFrom: () => replicaState.keptFrom
       }, replicaState.replay())
       if (opened.state === 'damaged') throw new Error(opened.damage.reason)

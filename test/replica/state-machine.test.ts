@@ -475,7 +475,7 @@ t.test('a leader whose disk fails a write gives up what it decided, and decides 
   await cluster.close()
 })
 
-t.test('a replica alone whose sync fails goes on with what its disk holds', async t => {
+t.test('a replica alone whose sync fails keeps what it has applied', async t => {
   const sum = new Sum(undefined, { initial: [1], config: { flush: 'interval', flushIntervalMs: 1000 } })
   const { cluster } = sum
   const node = await sum.deciding()
@@ -488,11 +488,11 @@ t.test('a replica alone whose sync fails goes on with what its disk holds', asyn
   }
   t.equal(node.state.machine.values.size, 1)
   await cluster.until(() => sum.events.filter(event => event.startsWith('led')).length === 2, 'it leads again')
-  t.equal(node.state.machine.values.size, 0)
+  t.equal(node.state.machine.values.size, 1)
   sum.add(node, 'b', 1)
   await cluster.even()
   t.same(sum.told, { true: 6, false: 0 })
-  t.match(cluster.crashes, [/has lost entries/])
+  t.match(cluster.crashes, [/EIO/])
   const before = String(node.state.machine)
   node.crash(false)
   node.start()

@@ -25,7 +25,6 @@ export function awaitRest (
   const purges = shape.deleteRetentionMs <= retentionMsMax
   const quietMs = 2 * (shape.lagMsMax + compactionCheckMs) + (purges ? shape.deleteRetentionMs : 0)
   const problemOf = ({ broker, log, stored }: ReplicaView): string | undefined => {
-    if ([...group.replicas.values()].some(cannotSync)) return undefined
     const { cleanEnd } = log.compaction.cleaned
     if (cleanEnd < group.cleanTo && log.logStartOffset < group.cleanTo) {
       return `broker ${broker} has compacted up to ${cleanEnd} of ${group.cleanTo}`
@@ -54,9 +53,4 @@ export function awaitRest (
     if (world.nowMs > endMs) world.violate('CompactionEnds', `${group.name}: after ${cleanMsMax} idle ms, ${problem}`)
     world.run(world.nowMs + compactionCheckMs)
   }
-}
-
-/** Under `os`, a log whose sync has failed is not compacted until it is reopened. */
-function cannotSync ({ log: { config, compaction: { outcome } } }: ReplicaView): boolean {
-  return config.flush === 'os' && outcome?.state === 'unsynced'
 }

@@ -14,6 +14,8 @@ export class DiskFaults {
   stallMs = 0
   /** Chance that a sync fails. */
   syncFails = 0
+  /** Chance that a write fails. */
+  writeFails = 0
   /** Chance that an operation that is none of the above fails. */
   othersFail = 0
   /** When the last operation ends that a fault has delayed, which can be seconds after the fault. */
@@ -39,7 +41,9 @@ export class DiskFaults {
   }
 
   fault (operation: DiskOperation, path: string): string | undefined {
-    const likely = operation === 'sync' ? this.syncFails : this.othersFail
+    const likely = operation === 'sync'
+      ? this.syncFails
+      : this.othersFail + (operation === 'write' ? this.writeFails : 0)
     if (likely === 0 || this.#random.next() >= likely) return undefined
     this.#world.note(operation === 'sync' ? 'sync-failed' : 'io-failed', this.#broker, () => `${operation} ${path}`)
     return 'EIO'

@@ -46,6 +46,8 @@ export interface Promises {
   hasAged(): boolean
   /** Whether any disk has failed an operation other than a sync so far. */
   hasIoFailed(): boolean
+  /** Whether any machine has lost its page cache so far, other than after a clean stop. */
+  hasLostCache(): boolean
   /** Whether any disk has been full so far. */
   hasDiskFilled(): boolean
   /** Whether any wall clock has been set so far. */
@@ -82,6 +84,8 @@ export interface Invariant {
    * run
    */
   opened?(group: GroupView, replica: ReplicaView, before: ReplicaView | undefined): void
+  /** The replica of an opened log starts. */
+  started?(group: GroupView, replica: ReplicaView, hasAmnesia: boolean): void
   /** The log that was opened has this snapshot of its owner's state. */
   restored?(group: GroupView, replica: ReplicaView, snapshot: Uint8Array): void
   /** The leader tells a broker to begin its log anew, with this state. */

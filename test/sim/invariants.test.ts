@@ -224,6 +224,15 @@ t.test('a restart without what was durable', async t => {
   t.same(stage.said, ['DurableSurvives'])
 })
 
+t.test('a replica that has lost durable entries starts without amnesia', async t => {
+  for (const hasAmnesia of [true, false]) {
+    const { stage } = committed(two)
+    const view = stage.replica(2, [entry(0, 1)])
+    stage.tell(invariant => invariant.started?.(stage.group, view, hasAmnesia))
+    t.equal(stage.said.includes('LossIsKnown'), !hasAmnesia)
+  }
+})
+
 t.test('a restart in the middle of cutting off what Raft does not want', async t => {
   const { stage, replicas } = committed(two)
   replicas[1]!.cutFrom = 1

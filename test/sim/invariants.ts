@@ -19,6 +19,7 @@ import { JobsKept } from './invariants/jobs-kept.ts'
 import { JoinedOrNothing } from './invariants/joined-or-nothing.ts'
 import { LeaderStays } from './invariants/leader-stays.ts'
 import { LogMatching } from './invariants/log-matching.ts'
+import { LossIsKnown } from './invariants/loss-is-known.ts'
 import { MailboxBounded } from './invariants/mailbox-bounded.ts'
 import { MembersKeepTheirLogs } from './invariants/members-keep-their-logs.ts'
 import { MonotonicGeneration } from './invariants/monotonic-generation.ts'
@@ -71,6 +72,7 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new NoDuplicateSequence(violate),
     new ReadsBelowHighWatermarkStable(violate),
     new MailboxBounded(violate),
+    new LossIsKnown(violate),
     new DurableSurvives(violate, promises),
     new TermsAgree(violate),
     new ProducersAgree(violate),

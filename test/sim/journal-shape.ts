@@ -63,7 +63,17 @@ export function journalShapeOf (world: World): Shape {
   const shape = shapeOf(world)
   const apart = random.next() >= clusterShare
   const replicas = apart ? 1 : pick(2, 3, 3)
-  const others = ['kill', 'kill', 'dying-disk', 'failed-io', 'full-disk', 'stop', 'slow-disk']
+  const others = [
+    'kill',
+    'kill',
+    'dying-disk',
+    'failed-io',
+    'full-disk',
+    'stop',
+    'slow-disk',
+    'write-errors',
+    'dropped-pages'
+  ]
   const kinds = ['crash', 'failed-sync', pick(...others), pick(...others, ...apart ? [] : ['pause', 'pause'])]
   const features = random.next() < featuresShare
     ? {}

@@ -11,6 +11,7 @@ export const plainPromises: Promises = {
   soundFromMs: () => 0,
   hasAged: () => false,
   hasIoFailed: () => false,
+  hasLostCache: () => false,
   hasDiskFilled: () => false,
   hasClockStepped: () => false,
   isBelowFloor: () => false,

@@ -165,7 +165,15 @@ export class SimBroker {
   crash (): void {
     this.#end(false)
     this.#boots++
+    if (this.disk.sizes.has(`${dataDir}/meta/running`)) this.#world.note('cache-lost', this.number, () => '')
     this.disk = this.#adopt(this.disk.crash())
+  }
+
+  /** The process is killed, and the kernel evicts the pages that it had failed to write. */
+  dropFailedPages (): void {
+    this.kill()
+    this.#world.note('cache-lost', this.number, () => '')
+    this.disk.dropFailedPages()
   }
 
   /** As by SIGTERM. `stopped` is called when the process has ended by itself. */
@@ -178,7 +186,7 @@ export class SimBroker {
       this.kill()
       stopped()
     }
-    runtime.close().then(async () => await this.#directory!.close(true)).then(end, end)
+    runtime.close().then(async isClean => await this.#directory!.close(isClean)).then(end, end)
   }
 
   pause (): void {
@@ -290,6 +298,7 @@ export class SimBroker {
       directoryId: directory.identity.directoryId,
       raftAddress: raft?.address,
       incarnation: random.uint32(),
+      wasUnclean: !directory.cleanStop,
       amnesia: !directory.cleanStop && !directory.sameBoot
     }
     const ports = this.#ports(incarnation)

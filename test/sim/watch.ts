@@ -75,6 +75,7 @@ export class Watch {
       soundFromMs: () => loses + delays === 0 && hasSameDate() ? nemesis.soundFromMs : Infinity,
       hasAged: () => world.noted('week-passes', 0) > 0,
       hasIoFailed: () => hasNoted('io-failed'),
+      hasLostCache: () => hasNoted('cache-lost'),
       hasDiskFilled: () => hasNoted('full-disk'),
       hasClockStepped: () => ['clock-jump', 'clock-step', 'wrong-date'].some(hasNoted),
       isBelowFloor: broker => brokers[broker - 1]!.freeBytes < (shape.delays?.floorBytes ?? 0) / 4,
@@ -150,7 +151,7 @@ export class Watch {
     const watch = this
     const { open } = Log
     const { append, truncate, restart } = Log.prototype
-    const { receive, takeLead } = Replica.prototype
+    const { receive, start, takeLead } = Replica.prototype
     const { judge } = Editions.prototype
     let discards = false
     const { rename, removeFolder } = FaultyDisk.prototype
@@ -197,6 +198,11 @@ export class Watch {
       const verdict = judge.call(this, edition, out)
       discards = verdict === 'discard-log'
       return verdict
+    }
+    Replica.prototype.start = function (out) {
+      const view = watch.#byLog.get(this.log)
+      if (view !== undefined) { for (const one of watch.#observed.started) one.started(view.group, view, this.amnesia) }
+      start.call(this, out)
     }
     Replica.prototype.takeLead = function (term, out) {
       if (this.term === term) watch.#asksForElection(this)
@@ -267,7 +273,7 @@ export class Watch {
       HardStateStore.open = openStore
       HardStateStore.prototype.save = save
       Object.assign(Log.prototype, { append, truncate, restart })
-      Object.assign(Replica.prototype, { receive, takeLead })
+      Object.assign(Replica.prototype, { receive, start, takeLead })
     }
   }
 

@@ -30,8 +30,6 @@ export function roundLogger (logger: Logger, name: LogName, onDamage: () => void
       logger.error({ ...name, ...outcome.damage }, 'compaction has stopped at a damaged segment; restore the partition')
     } else if (outcome.state === 'full' && isNew) {
       logger.warn({ ...name }, 'the disk is too full for compaction, which resumes when more is free')
-    } else if (outcome.state === 'unsynced' && isNew) {
-      logger.error({ ...name }, 'compaction has stopped because a sync failed; check the disk, and restart the broker')
     } else if (outcome.state === 'failed' && isNew) {
       logger.warn({ ...name, error: outcome.error }, 'a compaction round failed, and will be repeated')
     }

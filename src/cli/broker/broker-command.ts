@@ -78,6 +78,7 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
   // Startup progress is printed only if the log goes to a file. Otherwise the log lines already show it.
   const logsToFile = config.logDir !== '' || config.loggingFile !== ''
   const onStartNews = (text: string): void => console.error(`ringmq: ${text}`)
+  let isClean = true
   let late: NodeJS.Timeout | undefined
   const onFolderLost = (): void => {
     console.error(
@@ -94,6 +95,9 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
       sources: given,
       onStuck,
       onFolderLost,
+      onUncleanStop: () => {
+        isClean = false
+      },
       onStopProgress: () => late?.refresh(),
       ...logsToFile ? { onStartNews } : {}
     }
@@ -117,6 +121,9 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
   // This thread only supervises from here on.
   setTimeout(collectStartGarbage, garbageAfterMs).unref()
   await stopped
+  if (!isClean) {
+    throw new CliError('not all logs could be closed; check the disk, and start the broker again before any reboot')
+  }
 }
 
 /**

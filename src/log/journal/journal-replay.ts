@@ -84,8 +84,8 @@ export class JournalReplay {
   }
 
   /**
-   * Writes the ticket's groups even if the segment seems to have them: after a failed sync, the page cache may hold
-   * bytes that the disk lacks. The scan has just cached the journal, so the copies run on this thread.
+   * Writes the ticket's groups in place. If a sync of the segment had failed, a copy has replaced the file by now; see
+   * {@link SegmentSyncs}. The scan has just cached the journal, so the reads and writes run on this thread.
    * @returns a problem if the segment lacks bytes that were synced
    */
   async #writeGroups (directory: string, ticket: TicketName, index: JournalIndex): Promise<string | undefined> {

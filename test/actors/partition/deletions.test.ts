@@ -362,14 +362,13 @@ for (const learner of [false, true]) {
       await cluster.until(() => leader.replica.configuration.learners.length === 1, 'it is to learn')
     }
     await cluster.run(3000)
-    const end = leader.log.logEndOffset
-    let failures = 1
-    leader.disk.fault = (operation, path) =>
-      operation === 'sync' && path.endsWith('.log') && failures-- > 0 ? 'EIO' : undefined
+    const { log } = leader
+    const end = log.logEndOffset
+    leader.loseUnsynced()
     await cluster.fill(4)
     cluster.ask(leader, { kind: 'delete-records', offset: -1 })
-    await cluster.until(() => leader.replica.role !== 'leader', 'it steps down')
-    t.equal(leader.log.logEndOffset, end)
+    await cluster.until(() => leader.log !== log, 'it reopens its log')
+    t.match(leader.crashes.splice(0), [/has lost records/, /EIO/])
     await cluster.elected()
     await cluster.fill(8)
     await cluster.run(3000)

@@ -201,7 +201,7 @@ t.test('a large unsynced batch is written before the turn ends, with the small o
   t.same(replies.map(reply => [reply.errorCode, reply.baseOffset]), [[0, 0], [0, 1], [0, 2]])
 })
 
-t.test('a sync of `interval` that fails costs what it promised to sync, and the partition goes on in a new term', async t => {
+t.test('a sync of `interval` that fails loses nothing, and the partition goes on in a new term', async t => {
   const { disk, system, replies, requested, grant, ask, onReply } = await setUp(t, {
     flush: 'interval',
     flushIntervalMs: 20
@@ -212,15 +212,15 @@ t.test('a sync of `interval` that fails costs what it promised to sync, and the 
   await until(() => (disk.counts.get('sync') ?? 0) > syncs)
   let failures = 1
   disk.fault = operation => operation === 'sync' && failures-- > 0 ? 'EIO' : undefined
-  ask({ kind: 'append', correlation: 2, acks: -1, records: batchOf(['lost']) })
+  ask({ kind: 'append', correlation: 2, acks: -1, records: batchOf(['kept']) })
   await onReply(2)
   t.equal(replies[1]!.errorCode, 0, '`interval` answers before the sync')
   await until(() => requested.length > 0)
   grant()
-  t.equal(system.stats().crashes, 0)
+  t.equal(system.stats().crashes, 1)
   ask({ kind: 'fetch', correlation: 3, offset: 0, bytesMax: 1 << 20, leaderEpoch: -1, beyond: -1 })
-  t.match(replies.at(-1), { errorCode: 0, highWatermark: 1 })
+  t.match(replies.at(-1), { errorCode: 0, highWatermark: 2 })
   ask({ kind: 'append', correlation: 4, acks: -1, records: batchOf(['after']) })
   await onReply(4)
-  t.match(replies.at(-1), { errorCode: 0, baseOffset: 1 })
+  t.match(replies.at(-1), { errorCode: 0, baseOffset: 2 })
 })

@@ -249,12 +249,11 @@ t.test('a sync that fails and takes a marker along: the partition begins anew fr
   const { cluster, leader } = await setUp({ config: { flush: 'interval', flushIntervalMs: 100 } })
   await cluster.begin(leader, 1)
   await cluster.run(3000)
-  let failures = 1
-  leader.disk.fault = operation => operation === 'sync' && failures-- > 0 ? 'EIO' : undefined
+  leader.loseUnsynced()
   t.equal(await cluster.errorOf(leader, cluster.mark(leader, 1)), ErrorCode.NONE, '`interval` answers before the sync')
   t.equal(leader.state.transactions!.openCount, 0)
   await cluster.until(() => leader.crashes.length > 0, 'it begins anew')
-  t.match(leader.crashes.splice(0), [{ message: 'the log was truncated below committed transaction markers' }])
+  t.match(leader.crashes.splice(0), [/has lost records/, /EIO/])
   await cluster.until(() => leader.state.transactions?.openCount === 1 && leader.replica.canAppend, 'it is back')
   cluster.mark(leader, 1)
   cluster.tellOutcome(leader, { 0: { outcome: 'committed', number: 1, markerEpoch: 0 } })

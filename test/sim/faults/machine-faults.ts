@@ -1,5 +1,37 @@
 /** What goes wrong at one broker: its process, its disk, its clocks, its clients. */
+import type { SimBroker } from '../sim-broker.ts'
 import type { FaultKind } from './fault-kind.ts'
+
+const writebackMs = 200
+
+/** All syncs fail, and so do some writes, and the kernel's own attempts to write dirty pages. */
+const beginWriteErrors: FaultKind['begin'] = ({ world }, broker, strength) => {
+  let isOver = false
+  const writeBack = (): void => {
+    if (isOver) return
+    if (broker.disk.failWriteback()) world.note('sync-failed', broker.number, () => 'in the background')
+    world.plan(writebackMs, 'writeback', undefined, writeBack)
+  }
+  Object.assign(broker.faults, { syncFails: 1, writeFails: strength ** 4 })
+  writeBack()
+  return () => {
+    isOver = true
+    Object.assign(broker.faults, { syncFails: 0, writeFails: 0 })
+  }
+}
+
+function beginStop (broker: SimBroker, stopped = (): void => {}): () => void {
+  let isOver = false
+  broker.stop(() => {
+    stopped()
+    if (isOver) broker.start()
+  })
+  return () => {
+    isOver = true
+    // One that has not ended by now is in the middle of it, and begins again by itself.
+    broker.start()
+  }
+}
 
 export const machineFaults: readonly FaultKind[] = [
   {
@@ -19,20 +51,13 @@ export const machineFaults: readonly FaultKind[] = [
       return () => broker.start()
     }
   },
+  { name: 'stop', lastsMs: 2000, begin: (_field, broker) => beginStop(broker) },
   {
-    name: 'stop',
+    name: 'reboot',
+    // Another fault may keep the stop from being clean.
+    losesUnsynced: true,
     lastsMs: 2000,
-    begin: (_field, broker) => {
-      let over = false
-      broker.stop(() => {
-        if (over) broker.start()
-      })
-      return () => {
-        over = true
-        // One that has not ended by now is in the middle of it, and begins again by itself.
-        broker.start()
-      }
-    }
+    begin: (_field, broker) => beginStop(broker, () => broker.crash())
   },
   {
     name: 'pause',
@@ -45,12 +70,26 @@ export const machineFaults: readonly FaultKind[] = [
   {
     name: 'failed-sync',
     evidence: 'sync-failed',
-    losesUnsynced: true,
     lastsMs: 3000,
     begin: (_field, broker, strength) => {
       broker.faults.syncFails = 0.02 + 0.3 * strength
       return () => {
         broker.faults.syncFails = 0
+      }
+    }
+  },
+  { name: 'write-errors', evidence: 'sync-failed', lastsMs: 3000, begin: beginWriteErrors },
+  {
+    name: 'dropped-pages',
+    evidence: 'sync-failed',
+    losesUnsynced: true,
+    lastsMs: 3000,
+    begin: (field, broker, strength) => {
+      const end = beginWriteErrors(field, broker, strength)
+      return () => {
+        end()
+        broker.dropFailedPages()
+        broker.start()
       }
     }
   },
@@ -84,7 +123,6 @@ export const machineFaults: readonly FaultKind[] = [
   {
     name: 'failed-io',
     evidence: 'io-failed',
-    losesUnsynced: true,
     lastsMs: 2000,
     begin: (_field, broker, strength) => {
       broker.faults.othersFail = 0.01 + 0.1 * strength

@@ -1,6 +1,6 @@
 /**
  * What a log called durable, and was not told to cut off, is there in the broker's next run, whatever ended the last
- * one.
+ * one. Under `interval` and `os`, this holds until a page cache is lost without a clean stop.
  */
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'
@@ -15,7 +15,7 @@ export class DurableSurvives implements Invariant {
   }
 
   opened (group: GroupView, replica: ReplicaView, before: ReplicaView | undefined): void {
-    if (before === undefined || before.isGone || !this.#promises.alwaysSynced) return
+    if (before === undefined || before.isGone || (!this.#promises.alwaysSynced && this.#promises.hasLostCache())) return
     const start = replica.log.logStartOffset
     const end = Math.min(before.durableEnd, before.cutFrom)
     for (const entry of before.entries) {

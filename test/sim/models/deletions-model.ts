@@ -123,11 +123,8 @@ class DeletionsModel {
     const [failing, code] = how.split(' ')
     this.deeds.push(`${how} at ${node.member}`)
     let failures = 1
-    // A truncation that is not synced may be undone by a loss of power. Then the log counts as damaged, which these
-    // replicas cannot repair.
-    const fails = (path: string): boolean =>
-      path.endsWith('.log') && node.log.rejection !== 'truncating' && node.log.rejection !== 'broken'
-    node.disk.fault = (operation, path) => operation === failing && fails(path) && failures-- > 0 ? code : undefined
+    node.disk.fault = (operation, path) =>
+      operation === failing && path.endsWith('.log') && failures-- > 0 ? code : undefined
   }
 
   #collect (): void {
@@ -175,7 +172,6 @@ class DeletionsModel {
 
   /** Somebody lacks what was acknowledged, or has again what was deleted. */
   #missing (): string | undefined {
-    if (!this.#synced) return undefined
     for (const node of this.#cluster.live) {
       const { member, log: { logStartOffset } } = node
       if (logStartOffset < this.#deletedEnd) {

@@ -69,7 +69,7 @@ class LogModel {
 
   constructor (seed: number) {
     const draws = this.#draws = new Draws(seed)
-    this.#disk = new FaultyDisk({ random: seededRandom(seed + 1e6) })
+    this.#disk = new FaultyDisk({ random: seededRandom(seed + 1e6), keepsFailedExtents: true })
     this.#config = {
       segmentBytesMax: draws.pick([200, 400, 1500]),
       indexIntervalBytes: draws.pick([64, 300]),
@@ -228,7 +228,14 @@ class LogModel {
   /** Lets the log do what it has to, until it takes appends again and everything is as durable as it promises. */
   async #rest (): Promise<void> {
     const host = this.#host
-    await host.settle(() => host.log.rejection === undefined && host.log.durableEndOffset === host.log.logEndOffset)
+    const { log } = host
+    const kept = log.durableEndOffset
+    await host.rest()
+    // Only maintenance notices that the sync of a closed segment has failed.
+    if (this.#config.flush === 'os') log.maintain(0, host)
+    await host.rest()
+    if (log.rejection === 'broken') return await this.#restart(this.#draws.pick(['close', 'close', 'kill', 'crash']))
+    if (log.logEndOffset < kept) throw new Error(`the log is cut to ${log.logEndOffset}, and ${kept} was durable`)
     this.#cutTo(host.log.logEndOffset)
     if (this.#config.flush === 'always') this.#synced = host.log.durableEndOffset
   }
@@ -312,9 +319,6 @@ class LogModel {
       return await this.#restart(this.#draws.pick(['crash', 'crash', 'kill']), true)
     }
     const { outcome, cleaned: { cleanEnd } } = log.compaction
-    // Under `os`, a log whose sync has failed makes nothing durable until it is reopened.
-    const lacksSync = outcome?.state === 'unsynced' || (outcome?.state === 'failed' && outcome.error === log.failure)
-    if (lacksSync && this.#config.flush === 'os') return
     if (outcome?.state !== 'done') throw new Error(`the round ends with ${inspect(outcome)}`)
     const left = log.segments.filter(({ base }) => base < cleanEnd)
       .flatMap(({ base, size }) => splitBatches(this.#disk.peek(segmentPath(directory, base, 'log')).subarray(0, size)))

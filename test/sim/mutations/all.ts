@@ -14,6 +14,7 @@ import { forgetSlots } from './forget-slots.ts'
 import { forgetTruncatedProducers, forgetTruncatedTerms } from './forget-truncation.ts'
 import { keepCutProducers, keepCutTermAtStart, keepCutTerms } from './forget-on-disk.ts'
 import { endReservationsEarly, forgetNumbers } from './jobs.ts'
+import { diskFailures } from './disk-failures.ts'
 import { journal } from './journal.ts'
 import { keepCutDeletions, keepOwnDeletions } from './keep-cut-deletions.ts'
 import { ignoreLease } from './ignore-lease.ts'
@@ -105,6 +106,7 @@ export const mutations: readonly Mutation[] = [
   ...normalOperation,
   ...compaction,
   ...journal,
+  ...diskFailures,
   ...workflows
 ]
 

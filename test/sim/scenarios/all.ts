@@ -1,5 +1,6 @@
 /** All scenarios, by name. */
 import { compaction } from './compaction.ts'
+import { diskFailures } from './disk-failures.ts'
 import { drills } from './drills.ts'
 import { normalOperation } from './normal-operation.ts'
 import { regressions } from './regressions.ts'
@@ -8,6 +9,7 @@ import { workflows } from './workflows.ts'
 
 export type ScenarioName =
   keyof typeof compaction |
+  keyof typeof diskFailures |
   keyof typeof drills |
   keyof typeof normalOperation |
   keyof typeof regressions |
@@ -17,6 +19,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...regressions,
   ...normalOperation,
   ...drills,
+  ...diskFailures,
   ...compaction,
   ...workflows
 }

@@ -43,6 +43,11 @@ const stalledCopy = (on: Role, share: number, ...meanwhile: Step[]): Step => ({
 })
 
 export const compaction = {
+  'compaction-after-write-errors': {
+    story: 'the disk of a compacted topic under `os` fails for a second',
+    ...compacted({}, { ...alone, flush: 'os' }),
+    script: [{ waitMs: 1000 }, { fault: 'write-errors', on: 'first', strength: 0, forMs: 1000 }, { waitMs: 2000 }]
+  },
   'compacted-transactions': {
     story: 'transactions commit, abort and time out on a compacted topic, whose markers are purged at once',
     ...compacted({ transactionalIds: 3, pauseMs: 300 }, alone),
