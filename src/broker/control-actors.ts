@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { Controller } from '../actors/controller/controller.ts'
 import type { BrokerRegistration } from '../actors/controller/messages.ts'
-import { controllerTiming, metadataGroupKey, metadataTopicId } from '../actors/controller/options.ts'
+import { metadataGroupKey, metadataTopicId, timingFor } from '../actors/controller/options.ts'
 import { TooOld } from '../actors/controller/registration.ts'
 import type { JoinAttempted } from '../actors/controller/rejoin.ts'
 import { GroupsInMemory } from '../actors/groups/groups-in-memory.ts'
@@ -118,7 +118,7 @@ export async function openController (
     partitionsMax,
     // In a cluster, most new partitions may go to other brokers, so only one is checked for here.
     shortageFor: partitions => ports.descriptors?.shortageFor(raftAddress === undefined ? partitions : 1),
-    timing: { ...controllerTiming, sessionMs: config.brokerSessionMs },
+    timing: timingFor(config.brokerSessionMs),
     usedBytes,
     note: (fields, text) => logger.info(fields, text)
   })

@@ -1,4 +1,5 @@
 /** Creates a thread's links to other brokers. A standalone broker never loads this code. */
+import { electionTimeoutMs } from '../base/config/config.ts'
 import type { ActorId } from '../base/domain/ids.ts'
 import { discoveredOf } from '../discovery/membership.ts'
 import { readJoinRequest } from '../discovery/responses.ts'
@@ -30,6 +31,7 @@ export async function openPeers (
     discovered: () => discoveredOf({ clusterId, nodeId, member, founders, peers }, me),
     readJoin: readJoinRequest,
     remoteKinds,
+    electionTimeoutMs: electionTimeoutMs(config),
     limits: peerLimits(config.messageMaxBytes)
   }, {
     self,

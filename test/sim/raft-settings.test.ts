@@ -103,16 +103,17 @@ class Cluster {
   }
 }
 
+const run = async <T>(config: Partial<BrokerConfig>, check: (cluster: Cluster) => T): Promise<T> =>
+  await fromLoop(() => {
+    const cluster = new Cluster(config)
+    try {
+      return check(cluster.start())
+    } finally {
+      cluster.end()
+    }
+  })
+
 t.test('replication', async t => {
-  const run = async <T>(config: Partial<BrokerConfig>, check: (cluster: Cluster) => T): Promise<T> =>
-    await fromLoop(() => {
-      const cluster = new Cluster(config)
-      try {
-        return check(cluster.start())
-      } finally {
-        cluster.end()
-      }
-    })
   const startMs = async (config: Partial<BrokerConfig>): Promise<number> =>
     await run(config, ({ world }) => world.nowMs)
   t.ok(await startMs({ raftRttMs: 200 }) > await startMs({}), 'with longer ticks the first election takes longer')
@@ -131,4 +132,27 @@ t.test('replication', async t => {
     'messages to a follower are small'
   )
   t.ok(await run({}, cluster => cluster.catchesUp()) > 1024, 'and larger by default')
+})
+
+t.test('followers wait the election timeout for a silent leader', async t => {
+  const waitedMs = await run({ raftElectionRtt: 400 }, ({ world, peers, leader, replicas }) => {
+    world.run(world.nowMs + checkIntervalMs)
+    const others = numbers.filter(number => number !== leader)
+    for (const other of others) peers.cut(leader, other)
+    const since = world.nowMs
+    world.run(since + startMsMax, () => others.some(other => replicas.get(other)!.role === 'leader'))
+    return world.nowMs - since
+  })
+  t.ok(waitedMs > 19_000 && waitedMs < 45_000, `${waitedMs} ms of virtual time`)
+})
+
+t.test('a session that is shorter than a second does not end while its broker runs', async t => {
+  const entries = await run({ brokerSessionMs: 500 }, ({ world, leader, replicas }) => {
+    world.run(world.nowMs + checkIntervalMs)
+    const { log } = replicas.get(leader)!
+    const before = log.logEndOffset
+    world.run(world.nowMs + checkIntervalMs)
+    return log.logEndOffset - before
+  })
+  t.equal(entries, 0, 'no broker is fenced or unfenced')
 })

@@ -47,6 +47,11 @@ export const controllerTiming: ControllerTiming = {
   controllerWaitMs: 10_000
 }
 
+/** Returns the timing for a session timeout. A short session gets faster heartbeats, or it would end between two. */
+export function timingFor (sessionMs: number): ControllerTiming {
+  return { ...controllerTiming, sessionMs, beatMs: Math.min(controllerTiming.beatMs, Math.floor(sessionMs / 3)) }
+}
+
 export interface ControllerOptions {
   readonly replica: Replica
   /** The entries of the replica's log, already opened. */

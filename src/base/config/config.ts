@@ -333,7 +333,8 @@ export const settings = {
     'broker_session_timeout',
     '6s',
     duration(500),
-    'Time without a heartbeat after which a broker is considered down: it leads no partitions and gets no new ones'
+    'Time without a heartbeat after which a broker is considered down: it leads no partitions and gets no ' +
+      'new ones. The default rises to the election timeout if that is longer'
   ),
   replicaLagMsMax: setting(
     'replica_lag_max',
@@ -562,10 +563,16 @@ function check (given: ReadonlyMap<string, Given>, problems: string[]): BrokerCo
   }
   if (problems.length > 0) throw new ConfigError(problems)
   const hasJobsListener = listenersOf({ ...config, jobsPort: 0 }).some(({ protocol }) => protocol === 'jobs')
-  return !given.has('jobsPort') && (config.securityMode === 'on' || hasJobsListener)
-    ? { ...config, jobsPort: 0 }
-    : config
+  return {
+    ...config,
+    ...!given.has('jobsPort') && (config.securityMode === 'on' || hasJobsListener) && { jobsPort: 0 },
+    // A broker whose session ends loses its partitions, so the default session must not cut the election timeout short.
+    ...!given.has('brokerSessionMs') && { brokerSessionMs: Math.max(config.brokerSessionMs, electionTimeoutMs(config)) }
+  }
 }
+
+/** Returns how long followers wait for a silent leader. @internal */
+export const electionTimeoutMs = (config: BrokerConfig): number => config.raftRttMs * config.raftElectionRtt
 
 function checkDiscovery (
   { discoveryType, discoveryEndpoints, raftAddr, dataDir }: BrokerConfig,

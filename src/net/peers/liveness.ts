@@ -3,20 +3,23 @@
  * beat to each peer every `beatMs` over a dedicated connection. The peer's thread that accepted the connection responds
  * at once. A peer that is up is therefore reachable in both directions, and threads need not share what they received.
  *
+ * Followers elect a new leader as soon as theirs is down, so a peer may be silent for the whole election timeout.
+ *
  * ```
- *             first response                      silent for 500 ms, or gone
+ *             first response                      silent too long, or gone
  *  unknown ------------------> up --------------------------------------------> down
  *     |                         ^ | another incarnation: down, then up            |
  *     |                         | +--------------------------------               |
  *     |                         +-------------------------------------------------+
- *     +------ silent for 500 ms, or gone: down                      a response
+ *     +------ silent too long, or gone: down                        a response
  * ```
  */
 import type { MemberId } from '../../base/domain/ids.ts'
 
 /** The beat interval. It is mutable so that simulations can vary it. */
 export const livenessPace = { beatMs: 100 }
-export const silentMsMax = 500
+/** A peer always gets this long to respond, however short the election timeout is. */
+export const responseMs = 500
 /** A tick that is overdue by more than this means that this thread stalled, so peers' responses may still be unread. */
 const lateMsMax = 300
 
@@ -31,13 +34,18 @@ interface Peer {
   heardAt: number
 }
 
+/** Returns how long a peer may be silent before it counts as down. */
+export const silenceLimitMs = (electionTimeoutMs: number): number => Math.max(responseMs, electionTimeoutMs)
+
 export class Liveness {
+  readonly #silentMsMax: number
   readonly #peers = new Map<MemberId, Peer>()
   readonly #changed: (member: MemberId, up: boolean) => void
   #tickedAt: number
 
   /** @param changed  called on each change, including a peer's first known status */
-  constructor (now: number, changed: (member: MemberId, up: boolean) => void) {
+  constructor (now: number, changed: (member: MemberId, up: boolean) => void, silentMsMax = responseMs) {
+    this.#silentMsMax = silentMsMax
     this.#tickedAt = now
     this.#changed = changed
   }
@@ -87,9 +95,11 @@ export class Liveness {
     const hasStalled = now - this.#tickedAt > livenessPace.beatMs + lateMsMax
     this.#tickedAt = now
     for (const [member, peer] of this.#peers) {
-      if (peer.heard || hasStalled) peer.heardAt = now
+      if (peer.heard) peer.heardAt = now
+      // If each stall began a long timeout anew, a thread that stalls now and then would never find a peer down.
+      else if (hasStalled) peer.heardAt = Math.max(peer.heardAt, now + responseMs - this.#silentMsMax)
       peer.heard = false
-      if (peer.up !== false && now - peer.heardAt > silentMsMax) this.#set(member, peer, false)
+      if (peer.up !== false && now - peer.heardAt > this.#silentMsMax) this.#set(member, peer, false)
     }
   }
 

@@ -34,7 +34,8 @@ import type { CloseReason, FrameConnection, FrameHandler } from './transport.ts'
 
 /**
  * The time limit for connecting and completing the handshake. It is short, because a stalled thread of the peer may
- * have accepted the connection, and a new attempt may reach another thread.
+ * have accepted the connection, and a new attempt may reach another thread. A long election timeout extends it, because
+ * the network may then be slow.
  */
 const openMsMax = { [Purpose.bulk]: 2000, [Purpose.beat]: 1000 } as const
 const retryBackOff = { firstMs: 50, msMax: 2000 }
@@ -51,6 +52,8 @@ export interface OutgoingHost {
   readonly now: number
   readonly pool: FramePool
   readonly sendLimits: SendLimits
+  /** How long a peer may be silent before it counts as down. */
+  readonly silentMsMax: number
   connect(peer: PeerAddress, handler: FrameHandler): FrameConnection
   hello(peer: PeerAddress, purpose: Purpose): Hello
   /** Calls `due` after `delayMs`, unless the timer is cancelled. */
@@ -194,7 +197,7 @@ class Attempt implements FrameHandler {
     this.#link = link
     this.#host = host
     this.#queue = new SendQueue(host.pool, host.sendLimits, chunkBytes)
-    const msMax = openMsMax[link.purpose]
+    const msMax = Math.max(openMsMax[link.purpose], host.silentMsMax / 2)
     this.#deadline = host.later(msMax, () => {
       if (!this.isOpen) this.#connection.destroy(`not open after ${msMax} ms`)
     })

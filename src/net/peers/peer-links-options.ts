@@ -52,6 +52,7 @@ export interface PeerLinksOptions {
   readonly readJoin?: (body: object) => object
   readonly remoteKinds: RemoteKinds
   readonly limits: PeerLimits
+  readonly electionTimeoutMs: number
 }
 
 /** The part of the actor system that socket callbacks use. Messages are delivered before these calls return. */

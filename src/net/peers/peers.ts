@@ -14,17 +14,12 @@ import type { Outbox, TimerId } from '../../runtime/actor.ts'
 import { FramePool } from '../frame-pool.ts'
 import type { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { beatBytes, FrameKey, type Hello, Purpose, writeBeat } from './frames.ts'
-import { Liveness, silentMsMax } from './liveness.ts'
+import { Liveness, responseMs, silenceLimitMs } from './liveness.ts'
 import { Outgoing, type OutgoingHost } from './outgoing.ts'
 import type { PeerLinksOptions, PeerLinksParts } from './peer-links-options.ts'
 import type { SendLimits } from './send-queue.ts'
 import type { FrameConnection, FrameHandler } from './transport.ts'
 
-/**
- * A heartbeat connection is replaced after this long without a response, before the peer counts as down. Only the
- * peer's thread that accepted it may be stalled, and a new connection may reach another thread.
- */
-const beatReconnectMs = 250
 /** Once the peer is down, the beat connection is replaced at most this often. */
 const beatRenewMs = 2000
 const bulkChunkBytes = 64 * 1024
@@ -59,6 +54,7 @@ export interface LinkTimer extends Message {
 export class Peers implements OutgoingHost {
   readonly pool: FramePool
   readonly sendLimits: SendLimits
+  readonly silentMsMax: number
   readonly #options: PeerLinksOptions
   readonly #parts: PeerLinksParts
   readonly #metrics: MetricRow
@@ -87,6 +83,7 @@ export class Peers implements OutgoingHost {
     this.#lost = lost
     this.pool = new FramePool(options.limits.sendMemoryBytes, options.limits.idleMemoryBytes)
     this.sendLimits = options.limits.send
+    this.silentMsMax = silenceLimitMs(options.electionTimeoutMs)
     if (options.thread !== 0) return
     this.#liveness = new Liveness(this.now, (member, up) => {
       const status: PeerStatus = { kind: 'peer-status', member, up }
@@ -94,7 +91,7 @@ export class Peers implements OutgoingHost {
       this.renew(status, this.now)
       this.#count()
       parts.logger.info({ member, up }, up ? 'peer is up' : 'peer is down')
-    })
+    }, this.silentMsMax)
   }
 
   /** Whether this thread sends beats and tracks which peers are up. */
@@ -180,9 +177,10 @@ export class Peers implements OutgoingHost {
     for (const [member, peer] of this.#peers) {
       const link = peer.beat!
       const quietMs = Math.min(this.#liveness!.silentMs(member), now - link.openedAt)
-      if (link.isOpen && quietMs > (this.#liveness!.isUp(member) === false ? beatRenewMs : beatReconnectMs)) {
-        link.renew('no response to beats')
-      }
+      // The connection is replaced before the peer counts as down. Only the peer's thread that accepted it may be
+      // stalled, and a new connection may reach another thread.
+      const quietMsMax = this.#liveness!.isUp(member) === false ? beatRenewMs : this.silentMsMax / 2
+      if (link.isOpen && quietMs > quietMsMax) link.renew('no response to beats')
       if (!link.isOpen) continue
       const chunk = link.add(beatBytes)
       if (chunk === undefined) continue // the send queue is full; only silence marks a peer as down
@@ -202,7 +200,7 @@ export class Peers implements OutgoingHost {
       peer.downAt = now
       this.#lost(member)
     } else {
-      if (peer.bulk.isOpen && peer.bulk.openedAt <= Math.max(peer.downAt, now - silentMsMax)) {
+      if (peer.bulk.isOpen && peer.bulk.openedAt <= Math.max(peer.downAt, now - responseMs)) {
         peer.bulk.renew('the peer was down')
         this.#lost(member)
       }

@@ -340,3 +340,23 @@ t.test('~ is the home folder, unless a folder of that name holds the data', asyn
     process.chdir(before)
   }
 })
+
+t.test('the default session of a broker lasts at least as long as the election timeout', t => {
+  const sessionMs = (flags: object): number => loadConfig({ flags }).config.brokerSessionMs
+  t.equal(sessionMs({}), 6000)
+  t.equal(sessionMs({ raftElectionRtt: 400 }), 20_000)
+  t.equal(sessionMs({ raftElectionRtt: 400, brokerSessionMs: '8s' }), 8000)
+  t.end()
+})
+
+t.test("the limits of coordinators have Kafka's names too, and must leave room for a session", t => {
+  const text = 'transaction.max.timeout.ms: 7200000\ngroup.min.session.timeout.ms: 1000'
+  t.match(loadConfig({ file: { name: 'f', text } }).config, {
+    transactionTimeoutMsMax: 7_200_000,
+    groupSessionMsMin: 1000
+  })
+  t.match(problemsOf(() => loadConfig({ flags: { groupSessionMsMax: '1s' } })), [
+    /at least group.min_session_timeout_ms/
+  ])
+  t.end()
+})

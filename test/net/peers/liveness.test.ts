@@ -99,3 +99,14 @@ t.test('who is not a peer (any more) is not judged', async t => {
   t.same(told, ['1 up', '2 up'])
   t.equal(liveness.isUp(one), undefined)
 })
+
+t.test('a peer may be silent for the election timeout, which stalls of this thread do not restart', t => {
+  const liveness = new Liveness(0, () => {}, 20_000)
+  liveness.add(one, 0)
+  liveness.heard(one, 7)
+  for (let now = 0; now <= 20_000; now += now % 5000 === 0 ? 1000 : beatMs) liveness.tick(now)
+  t.equal(liveness.isUp(one), true)
+  liveness.tick(20_000 + beatMs)
+  t.equal(liveness.isUp(one), false)
+  t.end()
+})

@@ -133,6 +133,7 @@ export class Broker {
           discovered: () => ({ nodeName: `node-${this.member}` }),
           ...this.#options.readJoin === undefined ? {} : { readJoin: this.#options.readJoin },
           remoteKinds: remoteJobKinds,
+          electionTimeoutMs: 500,
           limits: { ...peerLimits(1 << 20), ...this.#options.limits }
         },
         {
