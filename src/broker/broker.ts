@@ -42,6 +42,7 @@ import { peerCalls, shareSecurityFiles, watchSecurityFiles, watchTokenKeys } fro
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import { exposureWarning } from './log-lines/exposure.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
+import type { MainRequest } from './main-request.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
 import { createSharedSlots } from '../runtime/shared-slots.ts'
 import { Supervisor } from '../runtime/supervisor.ts'
@@ -69,6 +70,8 @@ export interface BrokerHooks {
   readonly onUncleanStop?: () => void
   /** Called when the data folder was removed. Without this hook the broker closes. */
   readonly onFolderLost?: () => void
+  /** Called when the broker has closed because it was removed from its cluster while it was out of reach. */
+  readonly onRemoved?: (reason: string) => void
   /** Called with the text of each log line that says what the start is waiting for. */
   readonly onStartNews?: (text: string) => void
   /**
@@ -190,10 +193,24 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     shownSettings: shownSettings(config, hooks.sources),
     securityFiles: (await securityFiles).current
   }))
+  const removal = Promise.withResolvers<string>()
+  const onRequest = async (request: MainRequest): Promise<void> => {
+    if (request.kind === 'mark-journal-use') await (await place).directory!.markJournalUse()
+    else if (request.isServing) removal.resolve(request.reason)
+    else hooks.onStartNews?.(request.reason)
+  }
   try {
     const local = inMemory ? await startHere(await init, clock) : undefined
     const runtime = local ??
-      await Supervisor.start({ threads, program: moduleUrl('./reactor').href, init, edge, resourceLimits, onEvent })
+      await Supervisor.start({
+        threads,
+        program: moduleUrl('./reactor').href,
+        init,
+        edge,
+        resourceLimits,
+        onEvent,
+        onRequest
+      })
     const [{ directory, listeners, membership }, { broker, directoryId, raftAddress }] = await Promise
       .all([place, init])
     shareSecurityFiles(await securityFiles, await init, runtime)
@@ -262,6 +279,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
       if (hooks.onFolderLost === undefined) running.close().catch(() => {})
       else hooks.onFolderLost()
     })
+    removal.promise.then(async reason => await running.close().finally(() => hooks.onRemoved?.(reason))).catch(() => {})
     const { host, nodeId, clusterId } = broker
     log.logger.info({
       clients: formatAddress({ host, port: broker.port }),

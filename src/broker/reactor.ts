@@ -47,6 +47,7 @@ import { Credits } from '../runtime/credit.ts'
 import type { Program, RunningProgram, ThreadContext } from '../runtime/program.ts'
 import { systemLimits } from '../runtime/system-options.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
+import type { MainRequest } from './main-request.ts'
 import { ReplicaFactory } from './replica-factory.ts'
 import { CleanerQueue } from './cleaner-queue.ts'
 import { SharedSlots } from '../runtime/shared-slots.ts'
@@ -193,6 +194,7 @@ class Reactor {
       bytesPerSecond: config.logCleanerThrottleBytes === -1 ? Infinity : config.logCleanerThrottleBytes
     })
     const featureLevel = (): number => this.#gateway?.metadata.cluster.featureLevel ?? 0
+    const { askMain } = context
     this.#journals = config.dataDir === 'memory' ? undefined : new ThreadJournals({
       disk,
       dataDir: config.dataDir,
@@ -201,6 +203,7 @@ class Reactor {
       threads,
       random: ports.random,
       isAllowed: () => featureLevel() >= journalLevel,
+      markUse: askMain && (async () => await askMain({ kind: 'mark-journal-use' } satisfies MainRequest)),
       onRecord: groups => {
         this.#metrics.add(metrics.journalWrites)
         this.#metrics.add(metrics.journalGroups, groups)

@@ -61,14 +61,10 @@ export async function readWhole (disk: Disk, path: string, bytesMin = 0): Promis
 
 /**
  * Replaces a file atomically: writes and syncs a temporary file, renames it over `path`, and syncs the folder.
- * @param fresh  the temporary file, which concurrent writers must not share
+ * A path may have only one writer at a time.
  */
-export async function replaceWhole (
-  disk: Disk,
-  path: string,
-  parts: readonly Uint8Array[],
-  fresh = `${path}.new`
-): Promise<void> {
+export async function replaceWhole (disk: Disk, path: string, parts: readonly Uint8Array[]): Promise<void> {
+  const fresh = `${path}.new`
   await disk.remove(fresh)
   const file = await disk.open(fresh, 'write')
   try {
@@ -85,20 +81,14 @@ export async function replaceWhole (
 }
 
 /** Replaces a checked file durably. `version` is the format version of the content. */
-export async function writeChecked (
-  disk: Disk,
-  path: string,
-  version: number,
-  content: Uint8Array,
-  fresh?: string
-): Promise<void> {
+export async function writeChecked (disk: Disk, path: string, version: number, content: Uint8Array): Promise<void> {
   const header = new Uint8Array(headerBytes)
   const view = new DataView(header.buffer)
   view.setUint32(0, magic)
   view.setUint32(4, version)
   view.setUint32(8, content.length)
   view.setUint32(12, crc32c(content))
-  await replaceWhole(disk, path, content.length === 0 ? [header] : [header, content], fresh)
+  await replaceWhole(disk, path, content.length === 0 ? [header] : [header, content])
 }
 
 /** Returns a checked file's content, or undefined if it is missing, damaged, or has a version above `versionMax`. */

@@ -20,7 +20,7 @@ import { decode, encode } from '../base/encoding/msgpack.ts'
 import type { PartitionIndex, TopicId } from '../base/domain/ids.ts'
 import { readBootId } from './boot-id.ts'
 import { readChecked, syncFile, writeAt, writeChecked } from './checked-file.ts'
-import { errorCode, type Disk, type FileStat } from './disk.ts'
+import { errorCode, type Disk, type FileStat, RealDisk } from './disk.ts'
 import { type FolderLock, lockFolder } from './folder-lock.ts'
 import { endRemovals } from './folder-removal.ts'
 
@@ -81,11 +81,6 @@ export class DataDirectory {
   readonly #name: string
   readonly #lock: FolderLock | undefined
   #identity: DirectoryIdentity
-  /**
-   * Resolves when the last requested write of the identity has finished. Writes are serialized, because they share one
-   * temporary file.
-   */
-  #written: Promise<void> = Promise.resolve()
   /** See {@link readBootId}. */
   readonly bootId: string | undefined
   /** Whether the last run shut down cleanly, or there was no earlier run. */
@@ -195,6 +190,11 @@ export class DataDirectory {
     await this.#write({ peers: sorted })
   }
 
+  /** See {@link markJournalUse}. */
+  async markJournalUse (): Promise<void> {
+    await markJournalUse(this.#disk, this.metaFolder)
+  }
+
   /**
    * Fills the reserve file with real bytes, so that the space is allocated. The file takes at most a quarter of the
    * free space, so that a nearly full disk can still accept writes.
@@ -233,18 +233,14 @@ export class DataDirectory {
   }
 
   async #write (change: Partial<DirectoryIdentity>): Promise<void> {
-    const write = async (): Promise<void> => {
+    await changeIdentity(this.#disk, this.metaFolder, async path => {
       const identity = { ...this.#identity, ...change }
       if (JSON.stringify(identity) === JSON.stringify(this.#identity)) return
-      const path = join(this.metaFolder, 'identity')
       const hadJournal = await readChecked(this.#disk, path, clusterFormatVersion) === undefined
       const version = identity.founders.length > 0 ? clusterFormatVersion : formatVersion
       await writeChecked(this.#disk, path, hadJournal ? journalFormatVersion : version, encode(identity))
       this.#identity = identity
-    }
-    const written = this.#written.then(write)
-    this.#written = written.catch(() => {})
-    await written
+    })
   }
 
   /** @param clean  whether everything was synced and every log was closed */
@@ -309,15 +305,32 @@ function identityOf (
   return { directoryId, clusterId, nodeNumber, member, founders, peers }
 }
 
+/** The newest change of an identity in each file system. */
+const lastChanges = new WeakMap<object, Promise<void>>()
+
 /**
- * Raises the version of the identity for good, before a thread creates a journal. Threads may call it concurrently,
- * because all write the same bytes. It is durable after the next sync of `metaFolder`.
+ * Runs the changes of the identity file one at a time. Each reads the file and then replaces it, so of two concurrent
+ * ones, one would be lost. For the same reason, only the thread that has opened the folder may change the file.
  */
-export async function markJournalUse (disk: Disk, metaFolder: string, thread: number): Promise<void> {
-  const path = join(metaFolder, 'identity')
-  const content = await readChecked(disk, path, clusterFormatVersion)
-  if (content !== undefined) await writeChecked(disk, path, journalFormatVersion, content, `${path}.${thread}.new`)
-  else if (await readChecked(disk, path, journalFormatVersion) === undefined) throw new Error(`${path} is damaged`)
+async function changeIdentity (disk: Disk, metaFolder: string, change: (path: string) => Promise<void>): Promise<void> {
+  const work = async (): Promise<void> => await change(join(metaFolder, 'identity'))
+  // All real disks reach the same files.
+  const fileSystem = disk instanceof RealDisk ? RealDisk : disk
+  const changed = lastChanges.get(fileSystem)?.then(work, work) ?? work()
+  lastChanges.set(fileSystem, changed)
+  await changed
+}
+
+/**
+ * Raises the version of the identity for good, before a journal is created. It is durable after the next sync of
+ * `metaFolder`. Other threads than the one that has opened the folder must ask that thread to call it.
+ */
+export async function markJournalUse (disk: Disk, metaFolder: string): Promise<void> {
+  await changeIdentity(disk, metaFolder, async path => {
+    const content = await readChecked(disk, path, clusterFormatVersion)
+    if (content !== undefined) await writeChecked(disk, path, journalFormatVersion, content)
+    else if (await readChecked(disk, path, journalFormatVersion) === undefined) throw new Error(`${path} is damaged`)
+  })
 }
 
 /**

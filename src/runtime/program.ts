@@ -53,6 +53,11 @@ export interface ThreadContext<Init = unknown> {
    * that thread does not run, and when either thread exits. Absent if the runtime has no worker threads.
    */
   readonly openPort?: (thread: ThreadIndex) => MessagePort
+  /**
+   * Has the code that started the threads do something, and waits for it. It is called from effects. Absent if the
+   * runtime has no worker threads.
+   */
+  readonly askMain?: (request: object) => Promise<void>
 }
 
 export interface RunningProgram {

@@ -80,6 +80,8 @@ export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
   readonly limits?: Partial<SystemLimits>
   readonly resourceLimits?: ResourceLimits
   readonly onEvent?: OnRuntimeEvent
+  /** Serves the threads' calls of `ThreadContext.askMain`. */
+  onRequest?(request: object): Promise<void>
 }
 
 /** The supervisor's record of an actor. */
@@ -275,6 +277,10 @@ export class Supervisor implements SupervisorControl {
       }
       ended.then(results => end(results.every(clean => clean)))
     })
+  }
+
+  async askMain (request: object): Promise<void> {
+    await this.#options.onRequest?.(request)
   }
 
   // ---- Starting threads

@@ -88,6 +88,10 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
     )
     process.exit(exitCode.folderLost)
   }
+  const onRemoved = (reason: string): void => {
+    console.error(`ringmq: ${reason}`)
+    process.exit(exitCode.rejected)
+  }
   const broker = await startBroker(
     { ...config, lowerSecurity: flags.lowerSecurity === true },
     {
@@ -98,6 +102,7 @@ export async function runBroker (flags: BrokerFlags): Promise<void> {
       onUncleanStop: () => {
         isClean = false
       },
+      onRemoved,
       onStopProgress: () => late?.refresh(),
       ...logsToFile ? { onStartNews } : {}
     }

@@ -37,6 +37,8 @@ export interface ThreadJournalsOptions extends JournalOwner {
   readonly random: RandomSource
   /** Whether the cluster's feature level allows journals. Replay does not depend on it. */
   readonly isAllowed: () => boolean
+  /** Has the thread that opened the data folder call {@link markJournalUse}. Undefined on that thread. */
+  readonly markUse?: (() => Promise<void>) | undefined
   /** Reports each durable record with its number of groups. */
   readonly onRecord: (groups: number) => void
   readonly onFailure: (error: unknown) => void
@@ -129,7 +131,7 @@ export class ThreadJournals {
     if (await disk.freeBytes(folder) < 2 * threads * filesMax * fileBytes) return
     const owners = [...(await listJournals(disk, folder)).keys()].map(ownerOf)
     if (owners.filter(owner => owner.run === run && owner.thread === thread).length >= endedMax) return
-    await markJournalUse(disk, folder, thread)
+    await (this.#options.markUse?.() ?? markJournalUse(disk, folder))
     const id = journalIdOf(this.#options, random.uint32())
     this.#journal = new Journal({ disk, folder, id, fileBytes, onRecord, onFailure })
   }
