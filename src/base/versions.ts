@@ -80,6 +80,12 @@ export function schedulesLevelProblem (features: string, featureLevel: number): 
  */
 export const visibleOffsetsLevel = 14
 
+/**
+ * From this level on, the data folders of a removed broker are rejected until an operator admits it. Earlier versions
+ * do not know the record that admits it.
+ */
+export const admissionLevel = 14
+
 /** The level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -100,5 +106,5 @@ export const featureLevels: Readonly<Record<number, string>> = {
   12: 'the console, the HTTP API and silences of alerts',
   13: 'schedules; conditions, priorities and compression of delayed messages; results, stored errors, flows, keys ' +
     'and limits of jobs; the release of ordered slots',
-  14: 'end offsets that follow the last message'
+  14: 'end offsets that follow the last message; removed brokers stay out until they are admitted'
 }

@@ -15,6 +15,7 @@ import { Votes } from '../replica/votes.ts'
 import type { Actor } from '../runtime/actor.ts'
 import { Unstartable } from '../runtime/cell.ts'
 import { controllerId, groupsId, peersId } from './actor-specs.ts'
+import type { MainRequest } from './main-request.ts'
 import { openMetadata } from './metadata-opening.ts'
 import { groupConfig } from './partition-config.ts'
 import { partitionPlacer } from './partition-placer.ts'
@@ -102,15 +103,23 @@ export async function openController (
     threads: reachableThreads(context),
     founders: membership.metadataInitialVoters,
     knownPeers: membership.peers,
-    comeBack: raftAddress === undefined || membership.fresh
-      ? undefined
-      : peers => ({
-        run: post => {
-          comeBack({ config, membership, request: registration, calls: ports.calls }, peers)
-            .catch((): CameBack => ({ peers: [], rejection: undefined }))
-            .then(back => post<JoinAttempted>({ kind: 'join-attempted', ...back }))
-        }
-      }),
+    isFresh: membership.fresh,
+    onRemoved: (reason, isServing) => ({
+      run: () => {
+        logger.error(
+          { reason },
+          `the cluster rejected this broker, which ${isServing ? 'stops' : 'waits to be admitted'}`
+        )
+        context.askMain?.({ kind: 'report-removal', reason, isServing } satisfies MainRequest).catch(() => {})
+      }
+    }),
+    comeBack: peers => ({
+      run: post => {
+        comeBack({ config, membership, request: registration, calls: ports.calls }, peers)
+          .catch((): CameBack => ({ peers: [], rejection: undefined }))
+          .then(back => post<JoinAttempted>({ kind: 'join-attempted', ...back }))
+      }
+    }),
     random: ports.random,
     defaultPartitions: config.numPartitions,
     defaultReplicas: config.defaultReplicationFactor,

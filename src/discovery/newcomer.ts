@@ -64,7 +64,7 @@ export async function askToJoin (
       reasons.push(`${at}: ${reasonOf(error, address)}`)
       continue
     }
-    if (response.kind === 'later' || response.kind === 'taken') reasons.push(`${at}: ${response.reason}`)
+    if (response.kind !== 'registered' && response.kind !== 'refused') reasons.push(`${at}: ${response.reason}`)
     else if (response.kind === 'refused') {
       throw new DiscoveryError(`cluster ${clusterId} rejected this broker: ${response.reason}`)
     } // A broker of another cluster has taken over this address since the probe, so probe again.

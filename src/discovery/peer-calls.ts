@@ -37,6 +37,8 @@ export type JoinResponse =
   { readonly kind: 'later', readonly reason: string } |
   /** Another data folder of this node is still registered. A retry may succeed once its session has expired. */
   { readonly kind: 'taken', readonly reason: string } |
+  /** The broker was removed from the cluster. A retry succeeds once an operator has admitted it. */
+  { readonly kind: 'removed', readonly reason: string } |
   /** A retry would not help. */
   { readonly kind: 'refused', readonly reason: string }
 

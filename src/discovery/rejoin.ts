@@ -27,6 +27,8 @@ export interface CameBack {
   readonly peers: readonly PeerAddress[]
   /** The reason why the cluster no longer accepts this data folder, if a broker gave one. */
   readonly rejection: string | undefined
+  /** Set if the reason comes from the active controller, and is that the broker was removed. */
+  readonly isRemoved?: true
 }
 
 /**
@@ -43,6 +45,8 @@ export async function comeBack (options: ComeBackOptions, peers: readonly PeerAd
       return { peers: response.peers, rejection: undefined }
     }
   }
+  const removed = responses.find(response => response?.kind === 'removed')
+  if (removed !== undefined) return { peers: [], rejection: removed.reason, isRemoved: true }
   const no = responses.find(response => response?.kind === 'taken' || response?.kind === 'refused')
   return { peers: [], rejection: no !== undefined && 'reason' in no ? no.reason : undefined }
 }

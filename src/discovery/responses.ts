@@ -52,6 +52,7 @@ export function readJoinResponse (value: unknown): JoinResponse {
       : errorName(errorCode)
     // The name may be held by this same node from before its disk was erased. That session expires after a while.
     if (errorCode === ErrorCode.DUPLICATE_RESOURCE) return { kind: 'taken', reason }
+    if (errorCode === ErrorCode.BROKER_ID_NOT_REGISTERED) return { kind: 'removed', reason }
     return { kind: isRetriable(errorCode) ? 'later' : 'refused', reason }
   }
   return {

@@ -3,9 +3,11 @@ import { ownApiKey } from '../base/metrics/metrics.ts'
 import type { AnyApi } from './api.ts'
 import { addOffsetsToTxn } from './apis/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from './apis/add-partitions-to-txn.ts'
+import { admitBroker } from './apis/admit-broker.ts'
 import { alterClientQuotas } from './apis/alter-client-quotas.ts'
 import { alterConfigs } from './apis/alter-configs.ts'
 import { alterPartitionReassignments } from './apis/alter-partition-reassignments.ts'
+import { alterReplicaLogDirs } from './apis/alter-replica-log-dirs.ts'
 import { alterSilence } from './apis/alter-silence.ts'
 import { alterUserScramCredentials } from './apis/alter-user-scram-credentials.ts'
 import { apiVersions } from './apis/api-versions.ts'
@@ -124,6 +126,7 @@ export const apis = {
   deleteAcls,
   describeConfigs,
   alterConfigs,
+  alterReplicaLogDirs,
   describeLogDirs,
   saslAuthenticate,
   createPartitions,
@@ -171,6 +174,7 @@ export const apis = {
   jobLimits,
   jobChildren,
   orderedRelease,
+  admitBroker,
   describeHistory,
   describeAlerts,
   alterSilence,

@@ -38,7 +38,7 @@ export async function administration (results: Results): Promise<void> {
     const { stdout, stderr } = await runKafkaTool(name, ['--bootstrap-server', brokers[0]!.address, ...args])
     return stdout + stderr
   }
-  for (const check of [logLevels, transactionsByPattern, acls, internalTopics, throttledMove]) {
+  for (const check of [logLevels, transactionsByPattern, acls, internalTopics, throttledMove, rollback]) {
     await results.run(`java: ${check.name}`, async () => await check({ folder, clients, tool }))
   }
 }
@@ -131,10 +131,7 @@ async function throttledMove ({ folder, clients, tool }: Scene): Promise<void> {
 
   await reassign('--execute', '--additional', '--throttle', '1000000000')
   const raisedMs = performance.now()
-  await until(async () =>
-    (await clients.get(1)!.call(apis.listPartitionReassignments, 0, { topics: null, timeoutMs: 30_000 })).topics
-      .length === 0
-  )
+  await movesEnded(clients)
   assert.ok(performance.now() - raisedMs < 25_000, 'the higher rate applies to the move in progress')
   const throttles = async (): Promise<string[]> => {
     const resources = [{ resourceType: 4, resourceName: '3' }, { resourceType: 2, resourceName: topic }]
@@ -147,4 +144,34 @@ async function throttledMove ({ folder, clients, tool }: Scene): Promise<void> {
   assert.equal((await throttles()).length, 4)
   assert.match(await reassign('--verify'), /Clearing broker-level throttles/)
   await until(async () => (await throttles()).length === 0)
+}
+
+async function movesEnded (clients: Scene['clients']): Promise<void> {
+  await until(async () =>
+    (await clients.get(1)!.call(apis.listPartitionReassignments, 0, { topics: null, timeoutMs: 30_000 })).topics
+      .length === 0
+  )
+}
+
+/** The rollback file that the tool prints names the folder of each replica, which differs between the brokers. */
+async function rollback ({ folder, clients, tool }: Scene): Promise<void> {
+  const topic = 'rolled-back'
+  const assignments = [{ partitionIndex: 0, brokerIds: [1, 2] }]
+  await clients.get(1)!.call(apis.createTopics, 7, {
+    topics: [{ name: topic, numPartitions: -1, replicationFactor: -1, assignments }],
+    timeoutMs: 30_000
+  })
+  const file = join(folder, 'rollback.json')
+  const execute = async (plan: string): Promise<string> => {
+    await writeFile(file, plan)
+    const output = await tool('reassignPartitions', '--reassignment-json-file', file, '--execute')
+    await movesEnded(clients)
+    return output
+  }
+  const output = await execute(JSON.stringify({ version: 1, partitions: [{ topic, partition: 0, replicas: [2, 3] }] }))
+  const [printed] = /^\{"version".*/m.exec(output)!
+  assert.equal(new Set(JSON.parse(printed).partitions[0].log_dirs).size, 2)
+  await execute(printed)
+  const verified = await tool('reassignPartitions', '--reassignment-json-file', file, '--verify')
+  assert.equal(verified.match(/is completed|completed successfully/g)?.length, 3, verified)
 }

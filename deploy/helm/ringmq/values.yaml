@@ -1,5 +1,7 @@
 # The number of brokers: 1, or at least 3. Change it here, because `kubectl scale` gives a new pod no settings. After
 # raising it, run `ringmq cluster add`. Lower it by one at a time: drain the last broker before, and remove it after.
+# A removed broker keeps its volume. If you raise the number again, its pod is ready only after `cluster add`, so run
+# `ringmq cluster admit` beforehand if you use `helm upgrade --wait`.
 # Upgrade only while all pods are ready, because Kubernetes restarts the last pod even if an earlier one is down.
 replicas: 3
 

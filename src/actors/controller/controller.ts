@@ -435,7 +435,7 @@ export class Controller implements Actor<ControllerMessage> {
   }
 
   #onJoinAttempted (message: JoinAttempted): void {
-    this.#rejoin.onAttempted(message, this.#now)
+    this.#rejoin.onAttempted(message, this.#publisher.begun, this.#out, this.#now)
     this.#peers.learn(message.peers, this.#out, this.#now)
   }
 

@@ -321,7 +321,7 @@ export interface BrokerDrained extends Reply, Outcome {
   readonly partitionsLeft: number
 }
 
-/** Permanently unregisters a broker that is drained and stopped. The reply is {@link BrokerRemoved}. */
+/** Unregisters a broker that is drained and stopped. The reply is {@link BrokerRemoved}. */
 export interface RemoveBroker extends Request {
   readonly kind: 'remove-broker'
   readonly nodeId: NodeId
@@ -329,6 +329,19 @@ export interface RemoveBroker extends Request {
 
 export interface BrokerRemoved extends Reply, Outcome {
   readonly kind: 'broker-removed'
+}
+
+/** Lets the removed broker with this id or name join again. The reply is {@link AdmissionDecided}. */
+export interface AdmitBroker extends Request {
+  readonly kind: 'admit-broker'
+  readonly nodeId: NodeId
+  readonly name: string | null
+  readonly validateOnly: boolean
+}
+
+export interface AdmissionDecided extends Reply, Outcome {
+  readonly kind: 'admission-decided'
+  readonly nodeId: NodeId
 }
 
 /** Raises the cluster's feature level; see docs/internals/controller.md. The reply is {@link FeatureReply}. */
@@ -651,6 +664,7 @@ export type ControllerRequest =
   TransferLeaders |
   DrainBroker |
   RemoveBroker |
+  AdmitBroker |
   FinalizeFeature |
   DescribeQuorum |
   AllocateProducerId |
@@ -673,6 +687,7 @@ export type ControllerReply =
   ElectionsHeld |
   BrokerDrained |
   BrokerRemoved |
+  AdmissionDecided |
   FeatureReply |
   QuorumDescribed |
   ProducerIdAllocated |

@@ -77,11 +77,12 @@ export interface ControllerOptions {
   readonly founders: readonly Founder[]
   /** The last known addresses of the other brokers, used until the metadata log provides them. */
   readonly knownPeers: readonly PeerAddress[]
-  /**
-   * Sends a join request to these peers and to any that discovery finds, and posts `join-attempted`. Undefined if this
-   * broker has only just joined, so that the others know its address.
-   */
-  readonly comeBack: ((peers: readonly PeerAddress[]) => Effect) | undefined
+  /** Whether this broker has only just joined, so that the others know its address. */
+  readonly isFresh: boolean
+  /** Sends a join request to these peers and to any that discovery finds, and posts `join-attempted`. */
+  readonly comeBack: (peers: readonly PeerAddress[]) => Effect
+  /** Reports that the cluster has removed this broker, and stops the broker if it serves clients. */
+  readonly onRemoved: (reason: string, isServing: boolean) => Effect
   readonly random: RandomSource
   readonly defaultPartitions: number
   readonly defaultReplicas: number

@@ -82,6 +82,7 @@ export function decideRegistration (
       `this cluster knows no broker with node ${nodeId}, member ${member} and the data folder of ${body.name}`
     )
   }
+  if (known.isRemoved === true) return rejection(ErrorCode.BROKER_ID_NOT_REGISTERED, removalText(body, nodeId, state))
   // The data folder identifies the broker. Its name may change, but not to the name of another node.
   const owner = state.nodeByName(body.name)
   if (owner !== undefined && owner !== nodeId) {
@@ -92,6 +93,13 @@ export function decideRegistration (
   if (broker === undefined || broker.member === member) return registered(stored, nodeId, member, broker)
   // An earlier data folder of the node has returned. It is rejected while the folder that replaced it is running.
   return isReachable(broker) ? collision(body) : registered(stored, nodeId, member, undefined)
+}
+
+function removalText ({ name }: BrokerRegistration, nodeId: NodeId, { brokers }: MetadataState): string {
+  const removed = `broker ${nodeId} (${name}) was removed from the cluster`
+  return brokers.has(nodeId)
+    ? `${removed}, and has joined again with another data folder: use that one`
+    : `${removed}; to let it join again, run: ringmq cluster admit --id ${nodeId}`
 }
 
 /** Returns the part of a registration that brokers at this feature level can store. */

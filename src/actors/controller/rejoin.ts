@@ -1,6 +1,9 @@
 /**
  * Reconnects a restarted broker that hears from no leader. The other brokers may be trying its old address, or may have
  * stopped trying, so it repeats a join request until it hears from a leader.
+ *
+ * A broker that was paused or cut off for a whole session asks as well. It may have been removed meanwhile, and the
+ * others do not contact a removed broker.
  */
 import { backOffMs } from '../../base/back-off.ts'
 import type { Message } from '../../base/effect.ts'
@@ -17,20 +20,28 @@ export interface JoinAttempted extends Message {
   readonly peers: readonly PeerAddress[]
   /** The reason why the cluster no longer accepts this data folder, if a broker gave one. */
   readonly rejection: string | undefined
+  /** Set if the reason comes from the active controller, and is that the broker was removed. */
+  readonly isRemoved?: true
 }
 
+type RejoinOptions = Pick<ControllerOptions, 'comeBack' | 'isFresh' | 'note' | 'onRemoved' | 'timing'>
+
 export class Rejoin {
-  readonly #options: Pick<ControllerOptions, 'comeBack' | 'note'>
+  readonly #options: RejoinOptions
   #isBack: boolean
+  /** When this broker started or last knew a leader. Infinity after a rejection. */
+  #inTouchAt: number | undefined
+  /** Whether the cluster has yet to confirm this broker after an absence. */
+  #wasAbsent = false
   #isInFlight = false
   #dueAt = 0
   #attempts = 0
   /** Set when the cluster has replaced or unregistered this data folder. The local metadata must then not be served. */
   #rejection: string | undefined
 
-  constructor (options: Pick<ControllerOptions, 'comeBack' | 'note'>) {
+  constructor (options: RejoinOptions) {
     this.#options = options
-    this.#isBack = options.comeBack === undefined
+    this.#isBack = options.isFresh
   }
 
   get isRejected (): boolean {
@@ -39,22 +50,29 @@ export class Rejoin {
 
   /** @param isBack  whether this broker knows a leader and has caught up with its commits */
   tick (isBack: boolean, peers: () => readonly PeerAddress[], out: Outbox, now: number): void {
+    this.#inTouchAt ??= now
+    this.#wasAbsent ||= now - this.#inTouchAt > this.#options.timing.sessionMs
+    if (isBack) this.#inTouchAt = now
     this.#isBack ||= isBack
-    if (this.#isBack || this.#isInFlight || now < this.#dueAt) return
+    if ((this.#isBack && !this.#wasAbsent) || this.#isInFlight || now < this.#dueAt) return
     this.#isInFlight = true
-    out.effect(this.#options.comeBack!(peers()))
+    out.effect(this.#options.comeBack(peers()))
   }
 
-  onAttempted ({ peers, rejection }: JoinAttempted, now: number): void {
+  /** @param isServing  whether this broker has begun to serve clients */
+  onAttempted ({ peers, rejection, isRemoved }: JoinAttempted, isServing: boolean, out: Outbox, now: number): void {
     this.#isInFlight = false
     this.#dueAt = now + backOffMs(joinBackOff, ++this.#attempts)
-    if (rejection !== undefined && rejection !== this.#rejection) {
-      this.#options.note(
-        { refusal: rejection },
-        'the cluster rejected this broker: it serves no clients until it can rejoin'
-      )
-    }
     // If no broker gave a definite response, the previous outcome stands.
-    if (peers.length > 0 || rejection !== undefined) this.#rejection = rejection
+    if (peers.length === 0 && rejection === undefined) return
+    // A running broker that was replaced stops asking, or it would displace its successor at that one's next restart.
+    this.#wasAbsent = false
+    if (rejection !== undefined) this.#inTouchAt = Infinity
+    if (rejection !== undefined && rejection !== this.#rejection) {
+      const outcome = isServing ? 'restart it' : 'it serves no clients until it can rejoin'
+      if (isRemoved === true) out.effect(this.#options.onRemoved(rejection, isServing))
+      else this.#options.note({ refusal: rejection }, `the cluster rejected this broker: ${outcome}`)
+    }
+    this.#rejection = rejection
   }
 }

@@ -85,6 +85,8 @@ export function rejection (request: ActiveRequest, errorCode: number, errorMessa
       return { kind: 'broker-drained', ...problem, partitionsLeft: -1 }
     case 'remove-broker':
       return { kind: 'broker-removed', ...problem }
+    case 'admit-broker':
+      return { kind: 'admission-decided', ...problem, nodeId: noNode }
     case 'finalize-feature':
       return { kind: 'feature-answered', ...problem, level: -1 }
     case 'describe-quorum':

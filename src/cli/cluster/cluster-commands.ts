@@ -1,7 +1,8 @@
-/** Implements `cluster status`, `add`, `drain`, `move`, `transfer-leader`, `upgrade` and `remove`. */
+/** Implements `cluster status`, `add`, `drain`, `move`, `transfer-leader`, `upgrade`, `remove` and `admit`. */
 import { type BrokerStatus, ClusterAdmin, type ClusterStatus, type Placed } from '../../client/admin/cluster-admin.ts'
 import { suggestion } from '../../base/text/nearest.ts'
-import { featureRange } from '../../base/versions.ts'
+import { admissionLevel, featureRange } from '../../base/versions.ts'
+import { retrying } from '../../client/deadlines.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { labelOf, nameOf, planAsJson, planAsText, statusAsJson, statusAsText } from './cluster-view.ts'
@@ -25,6 +26,9 @@ export interface ClusterFlags extends ClientFlags {
   readonly name?: boolean
 }
 
+/** How long `add` waits for a broker that it has admitted. A waiting broker asks to join every few seconds. */
+const joinMsMax = 30_000
+
 export async function showStatus ({ cluster }: Session, flags: ClusterFlags): Promise<void> {
   const admin = new ClusterAdmin(cluster)
   const status = await admin.status()
@@ -37,10 +41,19 @@ export async function showStatus ({ cluster }: Session, flags: ClusterFlags): Pr
   )
 }
 
-/** Moves a fair share of the existing replicas to a broker. The broker has already joined by itself when it started. */
+/**
+ * Moves a fair share of the existing replicas to a broker. The broker has joined by itself when it started, unless it
+ * was removed earlier. It is then admitted first, so that scaling up again takes the same steps as the first time.
+ */
 export async function addBroker (session: Session, flags: ClusterFlags, name: string): Promise<void> {
   const admin = new ClusterAdmin(session.cluster)
-  const status = await admin.status()
+  let status = await admin.status()
+  const admitted = await admitIfRemoved(admin, status, name, flags)
+  if (admitted !== undefined) {
+    if (flags.dryRun === true) return announce([], flags, `broker ${name} was removed, and would be admitted first`)
+    printResult(flags, `admitted broker ${name}, which had been removed`)
+    status = await statusWith(admin, admitted)
+  }
   const broker = findBroker(status, name, flags)
   const label = nameOf(broker.nodeId, status.brokers)
   if (broker.fenced) throw new CliError(`broker ${label} is down; start it first`, exitCode.rejected)
@@ -186,6 +199,41 @@ export async function removeBroker ({ cluster }: Session, flags: ClusterFlags, n
   printResult(flags, `removed broker ${nameOf(nodeId, status.brokers)}`)
 }
 
+export async function admitBroker ({ cluster }: Session, flags: ClusterFlags, name: string): Promise<void> {
+  const admin = new ClusterAdmin(cluster)
+  const status = await admin.status()
+  printResult(
+    flags,
+    await admitIfRemoved(admin, status, name, flags) === undefined
+      ? `broker ${nameOf(findBroker(status, name, flags).nodeId, status.brokers)} is in the cluster already`
+      : `admitted broker ${name}: it joins within seconds if it is running, or else at its next start`
+  )
+}
+
+/** @returns the id of the admitted broker, or undefined if the text names no broker that was removed */
+async function admitIfRemoved (
+  admin: ClusterAdmin,
+  status: ClusterStatus,
+  text: string,
+  flags: ClusterFlags
+): Promise<number | undefined> {
+  if (matching(status, text, flags).length > 0 || status.featureLevel < admissionLevel) return undefined
+  return await admin.admit({
+    brokerId: flags.name !== true && /^\d{1,9}$/.test(text) ? Number(text) : -1,
+    name: flags.id === true ? null : text,
+    validateOnly: flags.dryRun === true
+  })
+}
+
+/** Returns the cluster's status once this broker is up. */
+async function statusWith (admin: ClusterAdmin, id: number): Promise<ClusterStatus> {
+  return await retrying(joinMsMax, async () => {
+    const status = await admin.status()
+    if (status.brokers.some(({ nodeId, fenced }) => nodeId === id && !fenced)) return status
+    throw new CliError(`broker ${id} has not joined; start it, and repeat this command`, exitCode.notFound)
+  }, error => error instanceof CliError)
+}
+
 /**
  * Raises the feature level, or reports which broker prevents that. The controller also raises the level by itself once
  * all brokers are upgraded.
@@ -248,13 +296,9 @@ async function execute (
  * Finds a broker by its numeric id or its `node_id`.
  * @throws CliError  no broker matches, or the text is the id of one broker and the name of another
  */
-function findBroker (
-  { brokers }: ClusterStatus,
-  text: string,
-  { id = false, name: byName = false }: ClusterFlags
-): BrokerStatus {
-  if (id && byName) throw new CliError('--id and --name exclude each other', exitCode.usage)
-  const found = brokers.filter(({ nodeId, name }) => (!byName && String(nodeId) === text) || (!id && name === text))
+function findBroker (status: ClusterStatus, text: string, flags: ClusterFlags): BrokerStatus {
+  const [{ brokers }, { id = false, name: byName = false }] = [status, flags]
+  const found = matching(status, text, flags)
   const listed = (some: readonly BrokerStatus[]): string => some.map(({ nodeId }) => nameOf(nodeId, brokers)).join(', ')
   if (found.length > 1) {
     throw new CliError(
@@ -272,6 +316,15 @@ function findBroker (
     }; a broker joins when it starts with the discovery settings of the others`,
     exitCode.notFound
   )
+}
+
+function matching (
+  { brokers }: ClusterStatus,
+  text: string,
+  { id = false, name: byName = false }: ClusterFlags
+): BrokerStatus[] {
+  if (id && byName) throw new CliError('--id and --name exclude each other', exitCode.usage)
+  return brokers.filter(({ nodeId, name }) => (!byName && String(nodeId) === text) || (!id && name === text))
 }
 
 /** Returns the arguments that identify a broker unambiguously in a suggested command. */

@@ -21,7 +21,7 @@ export function addClusterCommands (program: Command): void {
   waits(
     namesBroker(add(
       'add <broker>',
-      'move a fair share of the replicas to a broker that has joined',
+      'move a fair share of the replicas to a broker, and admit it if it was removed',
       ['add broker-4 --wait'],
       commands => (session, flags: ClusterFlags, [broker]) => commands.addBroker(session, flags, broker!)
     ))
@@ -66,6 +66,12 @@ export function addClusterCommands (program: Command): void {
     'unregister a broker that is drained and stopped',
     ['remove 3'],
     commands => (session, flags: ClusterFlags, [broker]) => commands.removeBroker(session, flags, broker!)
+  ))
+  namesBroker(add(
+    'admit <broker>',
+    'let a removed broker join again with its data folder',
+    ['admit 3'],
+    commands => (session, flags: ClusterFlags, [broker]) => commands.admitBroker(session, flags, broker!)
   ))
 }
 

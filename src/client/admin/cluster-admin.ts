@@ -3,6 +3,7 @@ import { ErrorCode } from '../../base/domain/error-code.ts'
 import { leadingBroker } from '../../base/domain/thread-node.ts'
 import { levelFeature } from '../../base/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { admitBroker } from '../../protocol/apis/admit-broker.ts'
 import { alterPartitionReassignments } from '../../protocol/apis/alter-partition-reassignments.ts'
 import { clusterStatus } from '../../protocol/apis/cluster-status.ts'
 import { drainBroker } from '../../protocol/apis/drain-broker.ts'
@@ -142,6 +143,19 @@ export class ClusterAdmin {
 
   async unregister (brokerId: number): Promise<void> {
     await this.#request(unregisterBroker, 0, { brokerId })
+  }
+
+  /**
+   * Lets a removed broker join again with its data folder. The cluster must be at `admissionLevel`.
+   * @returns the broker's id, or undefined if the cluster never had such a broker
+   */
+  async admit (request: RequestToWrite<typeof admitBroker>): Promise<number | undefined> {
+    try {
+      return (await this.#request(admitBroker, 0, request)).brokerId
+    } catch (error) {
+      if (error instanceof BrokerError && error.code === 'BROKER_ID_NOT_REGISTERED') return undefined
+      throw error
+    }
   }
 
   /**

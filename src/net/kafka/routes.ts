@@ -12,6 +12,7 @@ import {
   handleClusterStatus,
   handleDescribeCluster,
   handleDescribeQuorum,
+  handleAdmitBroker,
   handleDrainBroker,
   handleUnregisterBroker
 } from './requests/cluster.ts'
@@ -45,7 +46,7 @@ import {
 } from './requests/jobs.ts'
 import { handleListTransactions } from './requests/list-transactions.ts'
 import { handleDescribeBroker } from './requests/describe-broker.ts'
-import { handleDescribeLogDirs } from './requests/log-dirs.ts'
+import { handleAlterReplicaLogDirs, handleDescribeLogDirs } from './requests/log-dirs.ts'
 import { handleDescribeTopicPartitions, handleMetadata } from './requests/metadata.ts'
 import {
   handleDeleteRecords,
@@ -116,6 +117,7 @@ export const routes: Routes = {
   describeTopicPartitions: handleDescribeTopicPartitions,
   describeCluster: handleDescribeCluster,
   describeQuorum: handleDescribeQuorum,
+  alterReplicaLogDirs: handleAlterReplicaLogDirs,
   describeLogDirs: handleDescribeLogDirs,
   clusterStatus: handleClusterStatus,
   whoAmI: loadedLate('whoAmI'),
@@ -130,6 +132,7 @@ export const routes: Routes = {
   alterSilence: loadedLate('alterSilence'),
   testWebhooks: loadedLate('testWebhooks'),
   describeBroker: handleDescribeBroker,
+  admitBroker: handleAdmitBroker,
   drainBroker: handleDrainBroker,
   unregisterBroker: handleUnregisterBroker,
   updateFeatures: handleUpdateFeatures,

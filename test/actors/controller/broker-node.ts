@@ -126,6 +126,8 @@ export class BrokerNode {
       registration: registration(this.id, this.change),
       founders: cluster.founders,
       knownPeers: cluster.founders,
+      isFresh: false,
+      onRemoved: (reason, isServing) => ({ run: () => this.notes.push(`${isServing ? 'stops' : 'waits'}: ${reason}`) }),
       comeBack: peers => ({ run: post => this.#askToJoin(peers.map(({ host }) => host), reply => post(reply)) }),
       random: seededRandom(cluster.seed * 10_000 + cluster.incarnations++),
       defaultPartitions: 1,
@@ -173,11 +175,13 @@ export class BrokerNode {
       replies.push(reply)
       if (replies.length < requested.length) return
       const joined = replies.find(({ errorCode, member }) => errorCode === ErrorCode.NONE && member === this.member)
-      const rejected = replies.find(({ errorCode }) => errorCode === ErrorCode.DUPLICATE_RESOURCE)
+      const removed = replies.find(({ errorCode }) => errorCode === ErrorCode.BROKER_ID_NOT_REGISTERED)
+      const rejected = removed ?? replies.find(({ errorCode }) => errorCode === ErrorCode.DUPLICATE_RESOURCE)
       this.cluster.later(() =>
         done({
           kind: 'join-attempted',
           peers: joined?.peers ?? [],
+          isRemoved: removed !== undefined,
           rejection: joined === undefined ? rejected?.errorMessage : undefined
         })
       )

@@ -3,7 +3,8 @@
  */
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { TopicId } from '../../../src/base/domain/ids.ts'
+import type { MemberId, TopicId } from '../../../src/base/domain/ids.ts'
+import { featureRange } from '../../../src/base/versions.ts'
 import { Cluster, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { registration } from './records.ts'
 
@@ -199,4 +200,73 @@ t.test('a folder is known by itself and not by its name: one that was renamed is
     errorMessage: /belongs to node 2/
   })
   t.same(cluster.node(1).image!.brokers.map(({ nodeId, name }) => [nodeId, name]).at(-1), [4, 'renamed'])
+})
+
+const newest = { features: featureRange }
+const removal =
+  'broker 3 (broker-3) was removed from the cluster; to let it join again, run: ringmq cluster admit --id 3'
+
+const admit = (cluster: Cluster, fields: object = {}): AnyMessage =>
+  requested(cluster, 1, { kind: 'admit-broker', nodeId: -1, name: 'broker-3', validateOnly: false, ...fields })
+
+/** Every change leads to a snapshot, so a restart loads the removal from one. */
+function withRemovedBroker (levelOfThird: number = featureRange.max): Cluster {
+  const cluster = Cluster.ready({
+    change: id => id === 3 ? { features: { min: 1, max: levelOfThird } } : newest,
+    compaction: { changesMax: 1, overhead: 1000 }
+  })
+  cluster.stop(3)
+  cluster.advance(7000)
+  requested(cluster, 1, { kind: 'remove-broker', nodeId: 3 })
+  cluster.advance(2000)
+  return cluster
+}
+
+t.test('a removed broker waits until it is admitted, also after a restart and a change of the controller', async t => {
+  const cluster = withRemovedBroker()
+  cluster.stop(2)
+  cluster.restart(2)
+  cluster.elect(2)
+  cluster.restart(3)
+  t.match(admit(cluster, { validateOnly: true }), { errorCode: 0, nodeId: 3 })
+  cluster.advance(25_000)
+  t.equal(brokerOf(cluster, 3), undefined)
+  t.equal(cluster.node(3).image, undefined, 'it serves no clients')
+  t.same(cluster.node(3).notes.filter(note => note.includes('removed')), [`waits: ${removal}`])
+  t.match(join(cluster, 3, { ...newest, name: 'renamed' }), { errorCode: ErrorCode.BROKER_ID_NOT_REGISTERED })
+  t.match(admit(cluster, { name: 'unknown' }), { errorCode: ErrorCode.BROKER_ID_NOT_REGISTERED })
+  t.match(admit(cluster, { nodeId: 2 }), { errorCode: ErrorCode.INVALID_REQUEST })
+
+  t.match(admit(cluster), { errorCode: 0, nodeId: 3 })
+  cluster.advance(10_000)
+  t.match(brokerOf(cluster, 3), { member: 3, fenced: false })
+  t.not(cluster.node(3).image, undefined)
+  t.match(admit(cluster), { errorCode: 0, nodeId: 3 }, 'a repeated request')
+})
+
+t.test('an empty folder takes the place of a removed one, which cannot displace it later', async t => {
+  const cluster = withRemovedBroker()
+  t.match(join(cluster, 3, { ...newest, directoryId: 'empty' }), { errorCode: 0, nodeId: 3, member: 4 })
+  cluster.advance(7000)
+  admit(cluster)
+  t.match(join(cluster, 3, newest), {
+    errorCode: ErrorCode.BROKER_ID_NOT_REGISTERED,
+    errorMessage: /another data folder/
+  })
+})
+
+t.test('a broker that was removed before the upgrade stays out too', async t => {
+  t.match(join(withRemovedBroker(13), 3, newest), { errorMessage: removal })
+})
+
+t.test('a running broker asks after a long absence, and stops if it was removed', async t => {
+  const cluster = Cluster.ready({ change: () => newest })
+  const absent = cluster.nodes.pop()!
+  cluster.advance(8000)
+  t.match(requested(cluster, 1, { kind: 'remove-broker', nodeId: 3 }), { errorCode: 0 })
+  absent.replica.leader = 0 as MemberId
+  cluster.nodes.push(absent)
+  cluster.advance(15_000)
+  t.ok(absent.notes.includes(`stops: ${removal}`))
+  t.equal(brokerOf(cluster, 3), undefined)
 })

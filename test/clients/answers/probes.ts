@@ -959,6 +959,10 @@ const adminProbes: readonly Probe[] = [
       versions: [1, Infinity]
     }]
   }),
+  ...of('alterReplicaLogDirs', {
+    'an unknown folder': ({ topic }) => ({ dirs: [{ path: '/nowhere', topics: [{ name: topic, partitions: [0] }] }] }),
+    none: () => ({ dirs: [] })
+  }),
   ...of('describeLogDirs', {
     'one topic, unknown ones': ({ topic }) => ({
       topics: [{ name: topic, partitions: [0, 9] }, { name: nowhere, partitions: [0] }, { name: '', partitions: [0] }]

@@ -653,6 +653,26 @@ export const requests: readonly GoldenRequest[] = [
       02 02 74 02 00000003 00 00`)
   },
   {
+    api: apis.alterReplicaLogDirs,
+    version: 2,
+    correlationId: 22,
+    clientId: null,
+    message: { dirs: [{ path: '/d', topics: [{ name: 't', partitions: [3] }] }] },
+    frame: frame(`
+      0022 0002 00000016 ffff 00
+      02 03 2f64 02 02 74 02 00000003 00 00 00`)
+  },
+  {
+    api: apis.admitBroker,
+    version: 0,
+    correlationId: 22,
+    clientId: null,
+    message: { brokerId: -1, name: 'b', validateOnly: false },
+    frame: frame(`
+      2741 0000 00000016 ffff 00
+      ffffffff 02 62 00 00`)
+  },
+  {
     api: apis.describeLogDirs,
     version: 4,
     correlationId: 22,
@@ -1766,6 +1786,22 @@ export const responses: readonly GoldenResponse[] = [
       02 02 74 02 00000003 0000 00
       02 0000000000000007 00000001 00000009 000000000000000a ffffffff ffffffffffffffff 00
       00 00 00`)
+  },
+  {
+    api: apis.alterReplicaLogDirs,
+    version: 2,
+    correlationId: 22,
+    message: { throttleTimeMs: 0, topics: [{ name: 't', partitions: [{ index: 3, errorCode: 57 }] }] },
+    frame: frame(`
+      00000016 00 00000000 02 02 74 02 00000003 0039 00 00 00`)
+  },
+  {
+    api: apis.admitBroker,
+    version: 0,
+    correlationId: 22,
+    message: { throttleTimeMs: 0, errorCode: 0, errorMessage: null, brokerId: 3 },
+    frame: frame(`
+      00000016 00 00000000 0000 00 00000003 00`)
   },
   {
     api: apis.describeLogDirs,

@@ -387,6 +387,12 @@ const clusterCases = [
   ...casesOf('listConfigResources', {
     'client metrics': { needs: ['Cluster DescribeConfigs'], request: () => ({ resourceTypes: [16] }) }
   }),
+  ...casesOf('alterReplicaLogDirs', {
+    'an unknown folder': {
+      needs: ['Cluster Alter'],
+      request: facts => ({ dirs: [{ path: '/nowhere', topics: topicsWith(facts, 1) }] })
+    }
+  }),
   ...casesOf('describeLogDirs', {
     'a partition': {
       needs: ['Cluster Describe'],

@@ -192,6 +192,9 @@ const question = { resourceType: ResourceType.Topic, resourceName: 'any', operat
 
 const clusterCases = [
   ...casesOf('clusterStatus', { all: { needs: ['Cluster Describe'], request: () => ({}) } }),
+  ...casesOf('admitBroker', {
+    'an unknown one': { needs: ['Cluster Alter'], request: () => ({ brokerId: 99, name: null }) }
+  }),
   ...casesOf('drainBroker', {
     'an unknown one': { needs: ['Cluster Alter'], request: () => ({ brokerId: 99, drain: true }) }
   }),

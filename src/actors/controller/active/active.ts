@@ -14,6 +14,7 @@ import { decideBrokerConfigs } from './broker-config-decisions.ts'
 import type { BrokerBeat, HandOver, TakeOverRequest } from '../peer-messages.ts'
 import {
   commonLevel,
+  decideAdmission,
   decideDrain,
   decideFeature,
   decideReassignments,
@@ -29,6 +30,7 @@ import { LeaderBalance } from './leader-balance.ts'
 import { planHandOver, type LeaderContext } from './leader-choice.ts'
 import type { LeadersTable } from '../leaders-table.ts'
 import type { Metadata } from '../metadata/metadata.ts'
+import { noNode } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { BrokerState, MetadataState } from '../metadata/state.ts'
 import { metadataGroup } from './metadata-voters.ts'
@@ -241,6 +243,10 @@ export class Active {
         const [records, verdict] = splitVerdict(decideRemoveBroker(request.nodeId, state, this.#isReachable))
         if (records.length > 0) this.sessions.forget(request.nodeId)
         return [records, { kind: 'broker-removed', ...verdict }]
+      }
+      case 'admit-broker': {
+        const { records, nodeId = noNode, ...verdict } = decideAdmission(request, state)
+        return [records, { kind: 'admission-decided', ...verdict, nodeId }]
       }
       case 'finalize-feature': {
         const [records, verdict] = splitVerdict(decideFeature(request, state))

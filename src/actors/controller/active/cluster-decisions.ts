@@ -5,6 +5,7 @@ import { isClosed, isInternal } from '../../../base/domain/internal-topics.ts'
 import { nodesOf } from '../image.ts'
 import { electionsOf } from './leader-choice.ts'
 import type {
+  AdmitBroker,
   AlterReassignments,
   DrainBroker,
   FinalizeFeature,
@@ -59,6 +60,26 @@ export function decideRemoveBroker (
   const left = replicasLeft(nodeId, state)
   if (left > 0) return denied(ErrorCode.INVALID_REQUEST, `broker ${nodeId} holds ${left} replicas: drain it first`)
   return allowed({ kind: 'broker-struck-off', nodeId })
+}
+
+/** Admitting a broker that may join already changes nothing, so the request can be repeated. */
+export function decideAdmission (
+  { nodeId: id, name }: Pick<AdmitBroker, 'nodeId' | 'name'>,
+  state: MetadataState
+): Verdict & { readonly nodeId?: NodeId } {
+  const named = name === null ? undefined : state.nodeByName(name)
+  const folders = [...state.members.values()].filter(({ nodeId }) => nodeId === id || nodeId === named)
+  if (folders.length === 0) return denied(ErrorCode.BROKER_ID_NOT_REGISTERED, `there never was a broker ${name ?? id}`)
+  const { nodeId } = folders[0]!
+  if (folders.some(folder => folder.nodeId !== nodeId)) {
+    return denied(
+      ErrorCode.INVALID_REQUEST,
+      `broker ${id} is not the one with the name ${name}: give only one of the two`
+    )
+  }
+  // If the node has joined with a new folder, its removed ones stay out. They could otherwise displace the new one.
+  const isOut = !state.brokers.has(nodeId) && folders.some(({ isRemoved }) => isRemoved)
+  return { ...isOut ? allowed({ kind: 'broker-admitted', nodeId }) : allowed(), nodeId }
 }
 
 export function decideFeature ({ level }: Pick<FinalizeFeature, 'level'>, state: MetadataState): Verdict {

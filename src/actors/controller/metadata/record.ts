@@ -99,6 +99,12 @@ export interface BrokerUnregistered {
   readonly nodeId: NodeId
 }
 
+/** Lets an unregistered broker join again with a data folder that it had. Since feature level 14. */
+export interface BrokerAdmitted {
+  readonly kind: 'broker-admitted'
+  readonly nodeId: NodeId
+}
+
 /** Replaces the stored settings of a broker, or the defaults of all brokers. Since feature level 9. */
 export interface BrokerConfigChanged {
   readonly kind: 'broker-config-changed'
@@ -159,6 +165,7 @@ export type MetadataRecord =
   BrokerUnfenced |
   BrokerDraining |
   BrokerUnregistered |
+  BrokerAdmitted |
   BrokerConfigChanged |
   SlotsTaken |
   SlotReleaseChanged |

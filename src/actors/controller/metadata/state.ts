@@ -9,7 +9,7 @@ import type { BrokerConfigs } from '../../../base/config/replication-rates.ts'
 import type { Silence } from '../../../base/domain/alert.ts'
 import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
 import { type SlotRelease, type SlotTable, withSlots } from '../../../base/domain/message-slots.ts'
-import { firstFeatureLevel } from '../../../base/versions.ts'
+import { admissionLevel, firstFeatureLevel } from '../../../base/versions.ts'
 import type { SecurityRecord } from '../../../security/records.ts'
 import { type PackedSecurity, SecurityTables } from '../../../security/tables.ts'
 import type { BrokerRegistration } from '../messages.ts'
@@ -74,6 +74,8 @@ export interface MemberState {
   readonly directoryId: string
   /** False for an initial voter of the metadata Raft group that has no registration in the log yet. */
   readonly registered: boolean
+  /** Whether the folder may not join, because its broker was removed. Omitted below {@link admissionLevel}. */
+  readonly isRemoved?: boolean
 }
 
 /** The parts of the state from which all the rest can be derived. */
@@ -312,15 +314,18 @@ export class MetadataState {
         return this.#changeBroker(record.nodeId, { draining: record.draining })
       case 'broker-struck-off':
         this.brokers.delete(record.nodeId)
+        this.#markRemoved(record.nodeId, true)
         return this.#configureBroker(String(record.nodeId), {})
+      case 'broker-admitted':
+        this.#markRemoved(record.nodeId, false)
+        return {}
       case 'broker-config-changed':
         return this.#configureBroker(record.broker, record.config)
       case 'silences-changed':
         this.silences = [...this.silences.filter(({ id }) => !record.removed.includes(id)), ...record.added]
         return { brokers: true }
       case 'feature-finalized':
-        this.featureLevel = Math.max(this.featureLevel, record.level)
-        return { brokers: true }
+        return this.#raiseLevel(record.level)
       case 'producer-ids-reserved':
         this.producerIdEnd = record.end
         return {}
@@ -476,6 +481,23 @@ export class MetadataState {
     this.members.set(member, { nodeId, directoryId, registered: true })
     if (before !== undefined && before.name !== name) this.#nodeByName.delete(before.name)
     this.#nodeByName.set(name, nodeId)
+    return { brokers: true }
+  }
+
+  #markRemoved (nodeId: NodeId, isRemoved: boolean): void {
+    // Below that level, the state must stay the same as that of brokers with an earlier version.
+    if (this.featureLevel < admissionLevel) return
+    for (const [member, known] of this.members) {
+      if (known.nodeId === nodeId) this.members.set(member, { ...known, isRemoved })
+    }
+  }
+
+  #raiseLevel (level: number): Change {
+    this.featureLevel = Math.max(this.featureLevel, level)
+    // Brokers that were removed before the upgrade stay out as well.
+    for (const { nodeId, registered, isRemoved } of this.members.values()) {
+      if (registered && isRemoved === undefined && !this.brokers.has(nodeId)) this.#markRemoved(nodeId, true)
+    }
     return { brokers: true }
   }
 

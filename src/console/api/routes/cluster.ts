@@ -1,4 +1,5 @@
 /** The routes for the cluster, its brokers, and the placement of replicas. */
+import { admissionLevel } from '../../../base/versions.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { ClusterAdmin, type ClusterStatus } from '../../../client/admin/cluster-admin.ts'
 import { type Move, planAdd, planDrain, PlanError, usable } from '../../../client/admin/reassignment-plan.ts'
@@ -48,6 +49,12 @@ export const clusterRoutes = [
   }),
 
   route(schemas.removeBroker, async (door, { params: { id } }) => await (await about(door, [id])).admin.unregister(id)),
+
+  route(schemas.admitBroker, async (door, { params: { id } }) => {
+    const { admin, status } = await about(door, [])
+    if (status.featureLevel < admissionLevel) throw conflict('UNSUPPORTED_VERSION', 'upgrade all brokers first')
+    if (await admin.admit({ brokerId: id, name: null }) === undefined) throw unknownBroker(id)
+  }),
 
   route(schemas.drainBroker, async (door, { params: { id }, body: { dryRun } }) => {
     const { admin, status } = await about(door, [id])

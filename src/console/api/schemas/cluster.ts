@@ -81,6 +81,14 @@ export const removeBroker = endpoint({
   params: ofBroker
 })
 
+export const admitBroker = endpoint({
+  method: 'POST',
+  path: '/brokers/:id/admit',
+  summary: 'Let a removed broker join again with its data folder',
+  right: 'Alter on the cluster',
+  params: ofBroker
+})
+
 export const drainBroker = endpoint({
   method: 'POST',
   path: '/brokers/:id/drain',

@@ -1,6 +1,7 @@
-/** The APIs that describe the brokers and the metadata quorum, move all replicas off a broker, and unregister it. */
+/** The APIs that describe the brokers and the metadata quorum, and drain, remove and admit a broker. */
 import {
   noNode,
+  type AdmissionDecided,
   type BrokerDrained,
   type BrokerImage,
   type BrokerRemoved,
@@ -15,6 +16,7 @@ import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { clusterStatus } from '../../../protocol/apis/cluster-status.ts'
 import type { describeCluster } from '../../../protocol/apis/describe-cluster.ts'
 import type { describeQuorum } from '../../../protocol/apis/describe-quorum.ts'
+import type { admitBroker } from '../../../protocol/apis/admit-broker.ts'
 import type { drainBroker } from '../../../protocol/apis/drain-broker.ts'
 import type { unregisterBroker } from '../../../protocol/apis/unregister-broker.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
@@ -284,6 +286,23 @@ export function handleUnregisterBroker (
     deadlineMs,
     (errorCode, errorMessage): Response => ({ errorCode, errorMessage }),
     ({ errorCode, errorMessage }: BrokerRemoved): Response => ({ errorCode, errorMessage })
+  )
+  return true
+}
+
+export function handleAdmitBroker (
+  exchange: Exchange,
+  { brokerId, name, validateOnly }: RequestOf<typeof admitBroker>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof admitBroker>
+  askController(
+    exchange,
+    context,
+    { kind: 'admit-broker', nodeId: brokerId as NodeId, name, validateOnly },
+    deadlineMs,
+    (errorCode, errorMessage): Response => ({ errorCode, errorMessage }),
+    ({ errorCode, errorMessage, nodeId }: AdmissionDecided): Response => ({ errorCode, errorMessage, brokerId: nodeId })
   )
   return true
 }

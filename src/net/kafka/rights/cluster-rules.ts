@@ -18,12 +18,14 @@ type ClusterApi =
   'describeCluster' |
   'describeQuorum' |
   'describeLogDirs' |
+  'alterReplicaLogDirs' |
   'describeBroker' |
   'clusterStatus' |
   'listConnections' |
   'closeConnection' |
   'listAudit' |
   'ownAcls' |
+  'admitBroker' |
   'drainBroker' |
   'unregisterBroker' |
   'updateFeatures' |
@@ -36,6 +38,11 @@ export const clusterRules: Rules<ClusterApi> = {
   describeCluster: amended(withClusterOperations),
   describeQuorum: whole(describes, denial => ({ ...denial, topics: [] })),
   describeLogDirs: whole(describes, denial => ({ ...denial, results: [] })),
+  // It never changes anything, so there is nothing to audit.
+  alterReplicaLogDirs: whole(
+    alters,
+    (denial, { dirs }) => deniedTopics(denial, { topics: dirs.flatMap(dir => dir.topics) })
+  ),
   describeBroker: whole<'describeBroker'>(
     depending(({ withSettings }) => withSettings ? needs(DescribeConfigs, cluster) : describes),
     denial => denial
@@ -44,6 +51,10 @@ export const clusterRules: Rules<ClusterApi> = {
   listConnections: whole(describes, denial => denial),
   listAudit: whole(altersSecurity, denial => denial),
   ownAcls: next => next,
+  admitBroker: chain(
+    whole(alters, denial => denial),
+    audited(({ brokerId, name }) => clusterChange(`admit broker ${name ?? brokerId}`))
+  ),
   drainBroker: chain(
     whole(alters, denial => denial),
     audited(({ brokerId, drain }) => clusterChange(`${drain ? 'drain' : 'stop draining'} broker ${brokerId}`))

@@ -1,7 +1,9 @@
-/** DescribeLogDirs: the replicas that this broker has. */
+/** DescribeLogDirs and AlterReplicaLogDirs: the replicas that this broker has. */
+import { resolve } from 'node:path'
 import t from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
+import { alterReplicaLogDirs } from '../../../../src/protocol/apis/alter-replica-log-dirs.ts'
 import { describeLogDirs } from '../../../../src/protocol/apis/describe-log-dirs.ts'
 import { type AnyMessage, NetworkKit, partitionId, partitionImage, topic } from '../../network-kit.ts'
 
@@ -35,4 +37,20 @@ t.test('sizes of the replicas on this broker, under its folder', async t => {
     [],
     'a damaged one has no size'
   )
+})
+
+t.test("a replica can be placed in the broker's own folder, and in no other", async t => {
+  const kit = await NetworkKit.open(t, {
+    images: [partitionImage({ actor: partitionId }), partitionImage()],
+    network: { brokerSettings: new Map([['log.dirs', { name: 'log.dirs', value: './data' }]]) as never }
+  })
+  const client = await kit.connect(t)
+  const errorsFor = async (path: string): Promise<number[]> => {
+    const dirs = [{ path, topics: [{ name: topic, partitions: [0, 1] }] }]
+    return (await client.call(alterReplicaLogDirs, 2, { dirs })).topics[0]!.partitions.map(({ errorCode }) => errorCode)
+  }
+  for (const path of ['./data', resolve('data')]) {
+    t.same(await errorsFor(path), [ErrorCode.NONE, ErrorCode.REPLICA_NOT_AVAILABLE], path)
+  }
+  t.same(await errorsFor('/other'), [ErrorCode.LOG_DIR_NOT_FOUND, ErrorCode.LOG_DIR_NOT_FOUND])
 })
