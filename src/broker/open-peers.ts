@@ -32,7 +32,8 @@ export async function openPeers (
     readJoin: readJoinRequest,
     remoteKinds,
     electionTimeoutMs: electionTimeoutMs(config),
-    limits: peerLimits(config.messageMaxBytes)
+    // A topic's `max.message.bytes` may exceed the broker's, so a batch can be as large as a request.
+    limits: peerLimits(Math.max(config.messageMaxBytes, config.maxRequestBytes))
   }, {
     self,
     runtime: system,

@@ -28,6 +28,8 @@ const inflightBytesMax = 8 * 1024 * 1024
  * between a response and the next message.
  */
 const inflightMessagesMax = 2
+/** A message of several batches must fit into the 32 MiB that every broker accepts, or its follower never catches up. */
+const messageBytesCeiling = 31 * 1024 * 1024
 
 export interface ReplicasOptions {
   readonly init: ReactorInit
@@ -53,7 +55,8 @@ export class ReplicaFactory {
     const { config } = options.init
     this.#options = options
     this.#timing = timingOf(config)
-    this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax: config.performanceMaxBatchBytes }
+    const messageBytesMax = Math.min(config.performanceMaxBatchBytes, messageBytesCeiling)
+    this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax }
     // A throttled leader tries again at each heartbeat, so the buckets must save what is earned in between.
     const burstMs = 2 * this.#timing.heartbeatTicks * this.#timing.tickMs
     const buckets = new SharedBuckets(options.init.replicationBuckets, options.clock, burstMs)

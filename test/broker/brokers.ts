@@ -1,7 +1,7 @@
 /** Three brokers of one cluster, in this process and over real sockets. */
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { type Broker, type BrokerOptions, startBroker } from '../../src/index.ts'
+import { type Broker, type BrokerHooks, type BrokerOptions, startBroker } from '../../src/index.ts'
 import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
 import { temporaryFolder } from './kit.ts'
@@ -59,7 +59,7 @@ export class Brokers {
     return join(this.#folder, folder)
   }
 
-  async start (index: number, folder = `b${index}`, options: BrokerOptions = {}): Promise<void> {
+  async start (index: number, folder = `b${index}`, options: BrokerOptions = {}, hooks?: BrokerHooks): Promise<void> {
     const broker = await startBroker({
       threads: 1,
       raftElectionRtt,
@@ -72,7 +72,7 @@ export class Brokers {
       dataDir: this.dataDir(index, folder),
       raftAddr: `127.0.0.1:${this.raftPorts[index]}`,
       discoveryEndpoints: this.listed.map(port => `127.0.0.1:${port}`)
-    })
+    }, hooks)
     this.running.set(index, broker)
     this.#t.teardown(async () => await broker.close())
   }

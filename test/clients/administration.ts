@@ -164,7 +164,8 @@ async function rollback ({ folder, clients, tool }: Scene): Promise<void> {
   const file = join(folder, 'rollback.json')
   const execute = async (plan: string): Promise<string> => {
     await writeFile(file, plan)
-    const output = await tool('reassignPartitions', '--reassignment-json-file', file, '--execute')
+    const throttle = ['--replica-alter-log-dirs-throttle', '1000000']
+    const output = await tool('reassignPartitions', '--reassignment-json-file', file, '--execute', ...throttle)
     await movesEnded(clients)
     return output
   }

@@ -208,7 +208,7 @@ export const settings = {
     'performance.max_batch_bytes',
     '1MiB',
     size(1024, maxInt32),
-    'Maximum bytes per replication message'
+    'Maximum bytes per replication message; only a single batch makes one larger than this or than 31 MiB'
   ),
   performanceBatchTimeoutMs: setting(
     'performance.batch_timeout',
@@ -530,6 +530,9 @@ export function brokerConfig (options: Partial<Record<SettingName, unknown>> = {
 /** Returns a warning for each setting that was given but has no effect. */
 function unusedSettings (given: ReadonlyMap<SettingName, string>): string[] {
   return [...given].flatMap(([name, from]) => {
+    if (name === 'threadPort' && !given.has('threadAddresses')) {
+      return [`thread_port (from ${from}) has no effect without thread_addresses`]
+    }
     const { key, unused }: Setting = settings[name]
     return unused === undefined
       ? []

@@ -30,6 +30,12 @@ export const rateSettings = [
     name: rateName('follower'),
     type: 'long',
     doc: "The bytes per second that a broker's throttled replicas receive while they are catching up."
+  },
+  // Kafka's reassignment tool sets it on request, and gives up if it cannot.
+  {
+    name: 'replica.alter.log.dirs.io.max.bytes.per.second',
+    type: 'long',
+    doc: 'Has no effect, because a broker has one folder and never copies a replica to another.'
   }
 ] as const
 

@@ -166,6 +166,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 1,
     max: 365 * dayMs,
     fallback: { setting: 'deduplicationTtlMs' },
+    brokerWide: 'ringmq.dedup.ttl.ms',
     doc: 'Milliseconds after a message during which `ringmq.dedup` drops its duplicates.'
   },
   {
@@ -174,6 +175,7 @@ export const topicSettings: readonly TopicSetting[] = [
     min: 1,
     max: dedupMessagesMax,
     fallback: { setting: 'deduplicationMaxSize' },
+    brokerWide: 'ringmq.dedup.max',
     doc: 'Maximum number of messages that a partition remembers for `ringmq.dedup`, ' +
       'at 40 to 80 bytes of memory each. The oldest is evicted first.'
   },

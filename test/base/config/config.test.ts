@@ -360,3 +360,9 @@ t.test("the limits of coordinators have Kafka's names too, and must leave room f
   ])
   t.end()
 })
+
+t.test('thread_port alone gets a warning', t => {
+  t.match(loadConfig({ flags: { threadPort: 9100 } }).warnings, [/no effect without thread_addresses/])
+  t.same(loadConfig({ flags: { threadPort: 9100, threadAddresses: true } }).warnings, [])
+  t.end()
+})
