@@ -28,7 +28,7 @@ const inflightBytesMax = 8 * 1024 * 1024
  * between a response and the next message.
  */
 const inflightMessagesMax = 2
-/** A message of several batches must fit into the 32 MiB that every broker accepts, or its follower never catches up. */
+/** A message of several batches must fit into the 32 MiB that every broker accepts. */
 const messageBytesCeiling = 31 * 1024 * 1024
 
 export interface ReplicasOptions {
