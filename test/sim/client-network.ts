@@ -7,6 +7,7 @@ import type { RandomSource } from '../../src/base/prng.ts'
 import type { ClientSocket, ReadInto } from '../../src/net/client-socket.ts'
 import { Arena } from './arena.ts'
 import type { Incarnation } from './incarnation.ts'
+import type { ResponseWatch } from './watch-responses.ts'
 import type { World } from './world.ts'
 
 /** How often is looked whether a cut way is whole again. */
@@ -37,6 +38,8 @@ export class ClientNetwork {
   readonly cut = new Set<number>()
   readonly #open = new Set<ClientConnection>()
   readonly arena = new Arena()
+  /** Sees the requests and responses of all clients. */
+  watch: ResponseWatch | undefined
 
   /** @param latencyMs  the shortest time that a piece takes */
   constructor (world: World, latencyMs: number) {

@@ -14,6 +14,7 @@ import {
   validateStoredBatch
 } from '../../src/record/record-batch.ts'
 import { isEntry, isInTransaction, isJoined } from '../../src/pending/entries.ts'
+import { controlRecordOf } from '../../src/record/control-record.ts'
 import { ControlType } from '../../src/record/control-types.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../../src/record/hidden-batch.ts'
 import { isMarker, markerOf } from '../../src/record/transaction-marker.ts'
@@ -33,9 +34,15 @@ export function entryOf (bytes: Uint8Array, at: number, base: number, term: numb
     bytes: batchBytesOf(bytes, at),
     isTransactional: isTransactional(bytes, at) || isTransactionalPut(bytes, at),
     marker: isMarker(bytes, at) ? markerOf(bytes.subarray(at)) : undefined,
+    deletesBefore: logStartOf(bytes, at),
     hidden: hiddenTypeOf(bytes, at) >= ControlType.put ? bytes.slice(at, at + batchBytesOf(bytes, at)) : undefined,
     batch: keepsBatch ? new Uint8Array(bytes.subarray(at, at + batchBytesOf(bytes, at))) : undefined
   }
+}
+
+function logStartOf (bytes: Uint8Array, at: number): number | undefined {
+  const record = hiddenTypeOf(bytes, at) === ControlType.logStart ? controlRecordOf(bytes.subarray(at)) : undefined
+  return record?.type === ControlType.logStart ? record.offset : undefined
 }
 
 /** Whether the batch stands in for a transactional one whose messages are all pending. */

@@ -24,6 +24,8 @@ export interface Entry {
   readonly isTransactional?: boolean
   /** That it is. */
   readonly marker?: Marker | undefined
+  /** The log start that it sets. */
+  readonly deletesBefore?: number | undefined
   /** All of it, if it is about pending messages. */
   readonly hidden?: Uint8Array | undefined
   /** All of it, in a run with compaction. A leader's batch may lack its offset and term. */
@@ -54,6 +56,8 @@ export class ReplicaView implements Moving {
   term = 0
   highWatermark = 0
   durableEnd = 0
+  /** How often either of the two has fallen. */
+  setbacks = 0
   /** As this replica has them. */
   configurations: readonly ConfigurationEntry[] = []
   /** Of them. */
@@ -106,6 +110,7 @@ export class ReplicaView implements Moving {
   }
 
   take ({ role, term, highWatermark, log }: Replica): void {
+    if (highWatermark < this.highWatermark || log.durableEndOffset < this.durableEnd) this.setbacks++
     this.role = role
     this.term = term
     this.highWatermark = highWatermark
@@ -130,8 +135,12 @@ export class GroupView {
   /** The highest offsets in any compaction entry so far, committed or not. */
   cleanTo = 0
   purgeTo = 0
+  /** The offset of the last such entry. */
+  compactedAt = -1
   /** The highest log start of any replica so far. */
   start = 0
+  /** The highest log start that any replica has begun to save, or any entry has set. */
+  removedEnd = 0
 
   constructor (name: string) {
     this.name = name

@@ -16,6 +16,7 @@ import type {
 import type { JobDeleted, JobHeld, JobsEnded, JobsStored, OwnJobStored, TubePaused } from './job-observations.ts'
 import type { Entry, GroupView, Moving, ReplicaView } from './group-view.ts'
 import type { Assigned, Commit, FetchedOffset, Joined } from './group-observations.ts'
+import type { Asked, EndTold, EpochEndTold, FetchSeen, StartTold } from './offset-observations.ts'
 import type { IdentityGiven, ProducerStopped, LastStableOffsetSeen, Transaction } from './transaction-observations.ts'
 import type {
   AttemptEnded,
@@ -32,6 +33,8 @@ export interface Promises {
   readonly alwaysSynced: boolean
   /** Every broker is a cluster of its own. */
   readonly apart: boolean
+  /** The run begins at a level at which clients are told only the offsets of messages and markers. */
+  readonly hasVisibleOffsets: boolean
   /** Leaders have no reason to change, as far as these brokers are concerned; undefined: they may always. */
   readonly isSound: IsSound | undefined
   /** What a broker's clock showed before it was put back a moment ago; -Infinity: it was not. */
@@ -112,6 +115,16 @@ export interface Invariant {
   rested?(group: GroupView, replica: ReplicaView, stateBytes: number | undefined): void
   /** Nobody has asked anything of the broker for a while. */
   idle?(broker: number, stats: SystemStats): void
+
+  // ---- the offsets in responses
+
+  startTold?(group: GroupView, told: StartTold): void
+  endTold?(group: GroupView, told: EndTold): void
+  epochEndTold?(group: GroupView, told: EpochEndTold): void
+  fetchSeen?(group: GroupView, seen: FetchSeen): void
+  outOfRange?(group: GroupView, asked: Asked, position: number): void
+  /** @param before  the offset in the request */
+  recordsDeleted?(group: GroupView, told: StartTold, before: number): void
 
   // ---- what members of consumer groups see
 

@@ -3,6 +3,7 @@ import { AbortedNeverRead } from './invariants/aborted-never-read.ts'
 import { AcknowledgedCommitStays } from './invariants/acknowledged-commit-stays.ts'
 import { AcknowledgedIsCommitted } from './invariants/acknowledged-is-committed.ts'
 import { AttemptsBounded } from './invariants/attempts-bounded.ts'
+import { BatchesWereWritten } from './invariants/batches-were-written.ts'
 import { BodyThere } from './invariants/body-there.ts'
 import { ChildrenFirst } from './invariants/children-first.ts'
 import { RelocationEnds } from './invariants/relocation-ends.ts'
@@ -14,6 +15,8 @@ import { DeliveriesWait } from './invariants/deliveries-wait.ts'
 import { DeliveredOnce } from './invariants/delivered-once.ts'
 import { FirstDecisionStands } from './invariants/first-decision-stands.ts'
 import { DurableSurvives } from './invariants/durable-survives.ts'
+import { EndsAreVisible } from './invariants/ends-are-visible.ts'
+import { FetchesSkipNothing } from './invariants/fetches-skip-nothing.ts'
 import { IdentityGivenOnce } from './invariants/identity-given-once.ts'
 import { JobsKept } from './invariants/jobs-kept.ts'
 import { JoinedOrNothing } from './invariants/joined-or-nothing.ts'
@@ -26,6 +29,7 @@ import { MonotonicGeneration } from './invariants/monotonic-generation.ts'
 import { MonotonicHighWatermark } from './invariants/monotonic-high-watermark.ts'
 import { NeverEarly } from './invariants/never-early.ts'
 import { NoDuplicateSequence } from './invariants/no-duplicate-sequence.ts'
+import { NoFalseDivergence } from './invariants/no-false-divergence.ts'
 import { NothingStuck } from './invariants/nothing-stuck.ts'
 import { OneEntryInFlight } from './invariants/one-entry-in-flight.ts'
 import { OneMarkerPerNumber } from './invariants/one-marker-per-number.ts'
@@ -34,7 +38,9 @@ import { OneOfEachId } from './invariants/one-of-each-id.ts'
 import { OneHolder } from './invariants/one-holder.ts'
 import { OneRunPerTick } from './invariants/one-run-per-tick.ts'
 import { PauseIsCommitted } from './invariants/pause-is-committed.ts'
+import { PositionsStayInRange } from './invariants/positions-stay-in-range.ts'
 import { ProducersAgree } from './invariants/producers-agree.ts'
+import { ReadersComeToRest } from './invariants/readers-come-to-rest.ts'
 import { ReadsBelowHighWatermarkStable } from './invariants/reads-below-high-watermark-stable.ts'
 import { ResetsAreCommitted } from './invariants/resets-are-committed.ts'
 import { ResultStands } from './invariants/result-stands.ts'
@@ -120,6 +126,12 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new SequencesKept(violate, promises),
     new VotersKeepTheirLogs(violate),
     new CopyEnds(violate),
+    new BatchesWereWritten(violate, promises),
+    new PositionsStayInRange(violate, promises),
+    new EndsAreVisible(violate, promises),
+    new FetchesSkipNothing(violate),
+    new NoFalseDivergence(violate),
+    new ReadersComeToRest(violate, promises),
     ...promises.isSound === undefined ? [] : [new LeaderStays(violate, promises.isSound)]
   ]
 }

@@ -2,6 +2,7 @@
 import { retentionPace } from '../../src/actors/partition/maintenance.ts'
 import { groupsTopic, transactionsTopic } from '../../src/base/domain/internal-topics.ts'
 import { featureRange } from '../../src/base/versions.ts'
+import { keptRuns } from '../../src/log/hidden-runs.ts'
 import { livenessPace } from '../../src/net/peers/liveness.ts'
 import { trimmingLimits } from '../../src/replica/log-trimming.ts'
 import { paceCompaction } from './compaction-pace.ts'
@@ -16,6 +17,7 @@ export const retentionCheckMs = 3000
 
 /** @returns a function that restores the product's values */
 export function pace (world: World, brokers: readonly SimBroker[], shape: Shape): () => void {
+  const runs = shape.sparse?.keptRuns ?? 2
   return undoAll(
     adjust(featureRange, { max: shape.level }),
     adjust(livenessPace, { beatMs: shape.pingMs }),
@@ -23,6 +25,7 @@ export function pace (world: World, brokers: readonly SimBroker[], shape: Shape)
     adjust(transactionsTopic, { partitions: shape.internalPartitions }),
     adjust(trimmingLimits, { snapshotBytesMin: shape.snapshotBytesMin }),
     adjust(retentionPace, { checkMs: shape.isBrief === true ? 500 : retentionCheckMs }),
+    adjust(keptRuns, { newest: runs, longest: runs }),
     pacePending(world, shape),
     paceTransactions(shape.transactions),
     paceCompaction(world, brokers, shape.compaction)

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { inspect } from 'node:util'
 import { journalLine } from './journal-shape.ts'
 import type { SeedResult } from './run-seed.ts'
-import type { CompactionCounts, Outcome, SimulationOptions } from './simulation.ts'
+import { type CompactionCounts, type Outcome, type ShapeName, shapeNameOf, type SimulationOptions } from './simulation.ts'
 import { Violation } from './world.ts'
 import type { Shape } from './swarm.ts'
 
@@ -33,8 +33,10 @@ export function outcomeLine (outcome: Outcome, tookMs: number): string {
 }
 
 /** Returns the flag that selects the shape of a run, if it has one. */
-export const shapeFlagsOf = (options: Pick<SimulationOptions, 'compaction' | 'journal' | 'workflows'>): string[] =>
-  (['compaction', 'journal', 'workflows'] as const).filter(name => options[name]).slice(0, 1).map(name => `--${name}`)
+export function shapeFlagsOf (options: Pick<SimulationOptions, ShapeName>): string[] {
+  const name = shapeNameOf(options)
+  return name === undefined ? [] : [`--${name}`]
+}
 
 export function compactionLine ([rounds, swaps, purges, restarts]: CompactionCounts): string {
   return `${rounds} rounds, ${swaps} swaps, ${purges} purges, ${restarts} edition restarts`
@@ -67,6 +69,8 @@ export function shapeLine (shape: Shape): string {
         : `compaction ${inspect(shape.compaction, { breakLength: Infinity, compact: true })}, `
     }${
       shape.workflows === undefined ? '' : `workflows ${JSON.stringify(shape.workflows)}, `
+    }${
+      shape.sparse === undefined ? '' : `sparse ${inspect(shape.sparse, { breakLength: Infinity, compact: true })}, `
     }client ${clientLatencyMs} ms, disk ${diskMs} ms, links ${weather.latencyMs} ms`
 }
 

@@ -23,6 +23,7 @@ import { LastReader } from './clients/last-reader.ts'
 import { Pruner } from './clients/pruner.ts'
 import { SimClient } from './clients/sim-client.ts'
 import { SlotClient } from './clients/slot-client.ts'
+import { Sparse, sparseTopic } from './clients/sparse.ts'
 import { Transactions } from './clients/transactions.ts'
 import { conditionsTopic, Workflows } from './clients/workflows.ts'
 import { ClientNetwork } from './client-network.ts'
@@ -36,6 +37,7 @@ import { IdleWeek } from './idle-week.ts'
 import { type JournalCounts, journalShapeOf, paceJournals } from './journal-shape.ts'
 import type { Mutation } from './mutations/mutation.ts'
 import { Nemesis } from './nemesis.ts'
+import { offsetsShapeOf } from './offsets-shape.ts'
 import { pace } from './pace.ts'
 import { PeerNetwork } from './peer-network.ts'
 import { Player } from './scenarios/player.ts'
@@ -81,7 +83,15 @@ export interface SimulationOptions {
   readonly journal?: boolean | undefined
   /** Whether the seed is a short one with all of schedules, conditions and flows. */
   readonly workflows?: boolean | undefined
+  /** Whether the seed is a short one that concentrates on the offsets that clients see. */
+  readonly offsets?: boolean | undefined
 }
+
+/** The shapes that an option selects in place of the general one. */
+const shapes = { compaction: compactedShapeOf, journal: journalShapeOf, workflows: denseShapeOf, offsets: offsetsShapeOf }
+export type ShapeName = keyof typeof shapes
+export const shapeNameOf = (options: Pick<SimulationOptions, ShapeName>): ShapeName | undefined =>
+  (Object.keys(shapes) as ShapeName[]).find(name => options[name])
 
 /**
  * Longest time from the first start to a topic with leaders: a frame that is lost before there is a cluster costs five
@@ -118,16 +128,11 @@ export class Simulation {
   readonly #journalCounts: JournalCounts = [0, 0, 0, 0]
   #offsets = 0
 
-  constructor (seed: number, { trace, mutation, scenario, compaction, journal, workflows }: SimulationOptions = {}) {
+  constructor (seed: number, { trace, mutation, scenario, ...flags }: SimulationOptions = {}) {
     this.#mutation = mutation
     const world = this.world = new World(seed, trace)
-    const draw = compaction === true
-      ? compactedShapeOf
-      : journal === true
-      ? journalShapeOf
-      : workflows === true
-      ? denseShapeOf
-      : shapeOf
+    const name = shapeNameOf(flags)
+    const draw = name === undefined ? shapeOf : shapes[name]
     const shape = this.shape = scenario === undefined ? draw(world) : shapeOfScenario(scenario)
     this.#scenario = scenario
     this.#nemesis = new Nemesis(world)
@@ -135,7 +140,7 @@ export class Simulation {
     const peers = this.#peers = new PeerNetwork(world, { ...shape.weather })
     const numbers = Array.from({ length: shape.brokers }, (_, i) => i + 1)
     const founders = shape.apart ? [] : numbers
-    const hasDate = shape.ages ||
+    const hasDate = shape.ages || shape.sparse !== undefined ||
       (shape.delays ?? shape.jobs ?? shape.transactions ?? shape.compaction ?? shape.workflows) !== undefined
     this.brokers = numbers.map(number => new SimBroker({
       number,
@@ -150,6 +155,7 @@ export class Simulation {
       zones: zoneTableOf(shape.workflows?.zoneHours[number - 1])
     }))
     this.#watch = new Watch(world, this.brokers, shape, this.#nemesis)
+    clients.watch = this.#watch.responses
     this.#ledgerOptions = {
       // The leader's own word counts where there is nobody else, and never will be.
       trusts: acks => acks === -1 || (acks === 1 && shape.apart),
@@ -187,7 +193,7 @@ export class Simulation {
     if (!parts.every(({ ready }) => ready())) world.violate('Liveness', `no topic after ${beginMs} ms without faults`)
     for (const { start } of parts) start()
     const compacted = parts[0]!.compactedGroup()
-    this.#haveFaults(compacted, parts[0]!.workflows)
+    this.#haveFaults(compacted, parts[0]!.workflows ?? parts[0]!.sparse)
     const faultsEndMs = world.nowMs
     for (const { probe } of parts) probe()
     world.run(faultsEndMs + recoveryMsMax, () => parts.every(({ takesWrites }) => takesWrites()))
@@ -260,7 +266,7 @@ export class Simulation {
     }
   }
 
-  #haveFaults (compacted: GroupView | undefined, workflows: Workflows | undefined): void {
+  #haveFaults (compacted: GroupView | undefined, target: Workflows | Sparse | undefined): void {
     const { world, shape, brokers } = this
     const { faults: kinds, faultCount: count, faultsMs: withinMs, faultMsMax } = shape
     const field = { world, brokers, clients: this.#clients, peers: this.#peers, random: world.random('nemesis') }
@@ -274,7 +280,7 @@ export class Simulation {
       withinMs,
       faultMsMax,
       lossesMax,
-      aim: () => workflows?.drawLeader()
+      aim: () => target?.drawLeader()
     })
     if (this.#scenario !== undefined) this.#play(this.#scenario, field)
     world.run(Math.max(endMs, world.nowMs))
@@ -491,6 +497,8 @@ export class Simulation {
       whenRaised(() => workflows.prepare())
       operators.push(...mover('conditions', conditionsTopic, [0]))
     }
+    const sparse = shape.sparse && new Sparse({ shape, brokers: members, client, watch: this.#watch })
+    if (sparse !== undefined) whenRaised(() => sparse.prepare())
     const probes = keys.map((_, partition) => new Producer({
       client: client(`probe-${partition}`),
       ledger,
@@ -525,11 +533,13 @@ export class Simulation {
       client,
       ready: () =>
         created === 1 + Number(delays !== undefined) + Number(transactions !== undefined) &&
-        (compacted === undefined || compactedGroup() !== undefined) && workflows?.isReady !== false,
+        (compacted === undefined || compactedGroup() !== undefined) && workflows?.isReady !== false &&
+        sparse?.isReady !== false,
       compactedGroup,
       groups,
       transactions,
       workflows,
+      sparse,
       start: () => {
         for (const one of [...producers, ...consumers, ...operators, ...slotClients]) one.start()
         groups?.start()
@@ -538,6 +548,7 @@ export class Simulation {
         jobs?.start()
         compacted?.start()
         workflows?.start()
+        sparse?.start()
       },
       probe: () => {
         groups?.calm()
@@ -560,6 +571,7 @@ export class Simulation {
         jobs?.stop()
         compacted?.stop()
         workflows?.stop()
+        sparse?.stop()
       },
       idle: () =>
         producers.every(producer => producer.inFlight === 0) && delays?.isIdle !== false && jobs?.isIdle !== false &&
@@ -573,11 +585,12 @@ export class Simulation {
         transactions?.readAll()
         jobs?.finish()
         compacted?.readAll()
+        sparse?.readAll()
       },
       allRead: () =>
         last?.done === true && pruners.every(({ done }) => done) && groups?.areRead !== false &&
         delays?.isRead !== false && jobs?.areDone !== false && transactions?.areRead !== false &&
-        compacted?.isRead !== false
+        compacted?.isRead !== false && sparse?.isRead !== false
     }
   }
 }
@@ -595,6 +608,7 @@ const topicsOfSubjects: Readonly<Record<Subject, string>> = {
   transfers: transfersTopic,
   compacted: compactedTopic,
   conditions: conditionsTopic,
+  sparse: sparseTopic,
   groups: groupsTopic.name,
   jobs: jobsTopic.name,
   transactions: transactionsTopic.name
@@ -621,6 +635,7 @@ interface Part {
   readonly groups: Groups | undefined
   readonly transactions: Transactions | undefined
   readonly workflows: Workflows | undefined
+  readonly sparse: Sparse | undefined
   ready(): boolean
   /** Undefined if no topic is compacted. */
   compactedGroup(): GroupView | undefined

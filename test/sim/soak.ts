@@ -3,12 +3,10 @@
  * code: a run that was stopped goes on where it was, and several add up.
  *
  * `npm run sim:soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]
- * [--compaction | --journal | --workflows]`
+ * [--compaction | --journal | --workflows | --offsets]`
  *
- * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. With `--compaction`
- * every seed has a compacted topic, and the file is `<state>-compaction.txt`. With `--journal` the seeds are short
- * and concentrate on journals, and the file is `<state>-journal.txt`. With `--workflows` they are short
- * too, and each has schedules, conditions and flows; the file is `<state>-workflows.txt`.
+ * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. The last options
+ * select the shapes that docs/internals/testing.md describes. Each has its own file, such as `<state>-journal.txt`.
  *
  * ```
  *  <state>.txt      seed  ok|INVARIANT  digest  operations  events  milliseconds  rounds  swaps  purges  restarts
@@ -34,6 +32,7 @@ const { values } = parseArgs({
     first: { type: 'string', default: '1' },
     compaction: { type: 'boolean', default: false },
     journal: { type: 'boolean', default: false },
+    offsets: { type: 'boolean', default: false },
     workflows: { type: 'boolean', default: false },
     /** Of a worker: the seeds it takes, every `step` from here on. */
     from: { type: 'string' },

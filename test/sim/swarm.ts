@@ -7,6 +7,7 @@ import { dedupLevel, featureRange, firstFeatureLevel } from '../../src/base/vers
 import type { CompactionShape } from './compaction-shape.ts'
 import { dateFaults } from './faults/date-faults.ts'
 import { faultKinds, type FaultKind } from './nemesis.ts'
+import type { SparseShape } from './offsets-shape.ts'
 import type { Weather } from './peer-network.ts'
 import { drawWorkflows, type WorkflowsShape } from './workflow-shape.ts'
 import type { World } from './world.ts'
@@ -155,6 +156,8 @@ export interface Shape extends Schedule {
   readonly compaction?: CompactionShape
   /** Left out if there are no schedules, conditions and flows. */
   readonly workflows?: WorkflowsShape | undefined
+  /** Left out if there is no topic for the offsets that clients see. */
+  readonly sparse?: SparseShape
 }
 
 type Features = Pick<Shape, 'deduplicated' | 'ordered' | 'groups' | 'delays' | 'jobs' | 'transactions'>

@@ -5,6 +5,7 @@
  */
 import { basename, dirname } from 'node:path'
 import type { Offset } from '../../src/base/domain/ids.ts'
+import { visibleOffsetsLevel } from '../../src/base/versions.ts'
 import { Editions } from '../../src/replica/editions.ts'
 import { Replica } from '../../src/replica/replica.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
@@ -27,6 +28,7 @@ import { describeStep, type Step } from './pending-view.ts'
 import type { SimBroker } from './sim-broker.ts'
 import type { Shape } from './swarm.ts'
 import { watchPending } from './watch-pending.ts'
+import { ResponseWatch } from './watch-responses.ts'
 import { WorkflowCounts } from './workflow-counts.ts'
 import { transactionTimeoutMsOf } from './workflow-shape.ts'
 import type { World } from './world.ts'
@@ -37,6 +39,7 @@ const skewMsMax = 500
 export class Watch {
   readonly onBatch: OnBatch
   readonly onAcknowledged: OnAcknowledged
+  readonly responses: ResponseWatch
   readonly workflows = new WorkflowCounts()
   readonly #world: World
   readonly #brokers: readonly SimBroker[]
@@ -57,7 +60,7 @@ export class Watch {
     this.#world = world
     this.#brokers = brokers
     this.#apart = shape.apart
-    this.#keepsBatches = (shape.compaction ?? shape.workflows) !== undefined
+    this.#keepsBatches = (shape.compaction ?? shape.workflows ?? shape.sparse) !== undefined
     this.#steps = shape.workflows && new CommittedSteps(() => world.nowMs, (group, step) => {
       world.tell('step', 0, () => `${group.name} ${describeStep(step)}`)
       for (const invariant of this.#observed.stepped) invariant.stepped(group, step)
@@ -68,6 +71,7 @@ export class Watch {
     const judges = invariants((name, message) => world.violate(name, message), {
       alwaysSynced: shape.flush === 'always',
       apart: shape.apart,
+      hasVisibleOffsets: shape.level >= visibleOffsetsLevel,
       isSound: shape.leadersStay ? broker => nemesis.isSound(broker) : undefined,
       putBackFromMs: broker => brokers[broker - 1]!.clock.putBackFromMs,
       latestDateMs: () => Math.max(...brokers.flatMap(({ clock }) => [clock.wallMs(), clock.putBackFromMs])),
@@ -86,6 +90,7 @@ export class Watch {
     })
     this.#invariants = [...judges, this.workflows]
     this.#observed = listenersOf(this.#invariants)
+    this.responses = new ResponseWatch(world, this.#observed, folder => this.groupIn(folder))
     this.onAcknowledged = (topicId, partition, batch) => {
       const group = this.#byKey.get(`${topicId}-${partition}`)
       if (group !== undefined) {
@@ -187,7 +192,9 @@ export class Watch {
     Replica.prototype.receive = function (message, out) {
       if (message.kind === 'raft-in') watch.#raftIn(this, message.message)
       discards = false
+      const { logStartOffset } = this.log
       const event = receive.call(this, message, out)
+      if (this.log.logStartOffset > logStartOffset) watch.#startMoved(this.log)
       if (discards) watch.#copyRestarted(this.log)
       watch.#observe(this)
       if (event === 'swapped') watch.#swapped(this.log)
@@ -402,6 +409,8 @@ export class Watch {
     const { cleanTo = 0, purgeTo = 0 } = compactionOf(stored) ?? {}
     group.cleanTo = Math.max(group.cleanTo, cleanTo)
     group.purgeTo = Math.max(group.purgeTo, purgeTo)
+    if (cleanTo > 0) group.compactedAt = Math.max(group.compactedAt, stored.base)
+    group.removedEnd = Math.max(group.removedEnd, stored.deletesBefore ?? 0)
     const originals = originalsOf(group, stored)
     if (originals === undefined) return [stored]
     for (const invariant of this.#observed.rewritten) invariant.rewritten(group, view, stored, originals)
@@ -439,6 +448,13 @@ export class Watch {
     this.#world.note('copy-restarted', view.broker, () => `${view.group.name} at ${view.logEnd}`)
     for (const invariant of this.#observed.copyRestarted) invariant.copyRestarted(view.group, view)
     view.isGone = true
+  }
+
+  #startMoved (log: Log): void {
+    const view = this.#byLog.get(log)
+    if (view === undefined) return
+    const detail = (): string => `${view.group.name} to ${log.logStartOffset}, visible from ${log.visibleStart}`
+    this.#world.note('start-moved', view.broker, detail)
   }
 
   #roundEnded (log: Log): void {
@@ -484,6 +500,7 @@ export class Watch {
     if (view === undefined) return
     this.#replicas.set(view, replica)
     view.group.start = Math.max(view.group.start, replica.log.logStartOffset)
+    view.group.removedEnd = Math.max(view.group.removedEnd, replica.log.wantedStartOffset)
     const { configurations } = replica.state
     const before = view.configurations
     if (view.version !== configurations.version) {

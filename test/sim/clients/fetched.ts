@@ -80,7 +80,7 @@ export function readTexts (
       }
       continue
     }
-    // A reader of committed messages may get an abort marker that the broker has built.
+    // A reader of committed messages may get an abort marker that the broker has built; see BatchesWereWritten.
     if (abortedTransactions !== null && isMarker(bytes, at) && !markerOf(bytes.subarray(at)).isCommit) continue
     onBatch(client.topicId, partition, base, crcOf(bytes, at))
     if (isControl(bytes, at)) continue

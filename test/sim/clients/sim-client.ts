@@ -108,7 +108,11 @@ export class SimClient {
     let line = this.#lines.get(server)
     if (line === undefined || line.over) this.#lines.set(server, line = new Line(this, this.#net, server))
     const { maxWaitMs = 0 } = request as { readonly maxWaitMs?: number }
-    line.call(api, version, request, done, Math.min(timeoutMs, maxWaitMs + this.patienceMs))
+    const tell = this.#net.watch?.sent(this, server.number, api, request)
+    line.call(api, version, request, response => {
+      if (response !== undefined) tell?.(response)
+      done(response)
+    }, Math.min(timeoutMs, maxWaitMs + this.patienceMs))
   }
 
   /** Delays what is sent next over the present connection to a broker, if there is one. */

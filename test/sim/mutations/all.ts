@@ -20,6 +20,7 @@ import { keepCutDeletions, keepOwnDeletions } from './keep-cut-deletions.ts'
 import { ignoreLease } from './ignore-lease.ts'
 import type { Mutation } from './mutation.ts'
 import { normalOperation } from './normal-operation.ts'
+import { offsets } from './offsets.ts'
 import { deliverBeforeReplay, deliverByTicks, deliverForOldLead, pickWithoutMark } from './pending-deliveries.ts'
 import { forgetPutSequences, ignoreRelocated, leaveOutFiller, removeBodies, splitJoined } from './pending-store.ts'
 import { readUnconfirmedOffsets } from './read-unconfirmed-offsets.ts'
@@ -107,6 +108,7 @@ export const mutations: readonly Mutation[] = [
   ...compaction,
   ...journal,
   ...diskFailures,
+  ...offsets,
   ...workflows
 ]
 

@@ -3,6 +3,7 @@ import { compaction } from './compaction.ts'
 import { diskFailures } from './disk-failures.ts'
 import { drills } from './drills.ts'
 import { normalOperation } from './normal-operation.ts'
+import { offsets } from './offsets.ts'
 import { regressions } from './regressions.ts'
 import type { Scenario } from './scenario.ts'
 import { workflows } from './workflows.ts'
@@ -12,6 +13,7 @@ export type ScenarioName =
   keyof typeof diskFailures |
   keyof typeof drills |
   keyof typeof normalOperation |
+  keyof typeof offsets |
   keyof typeof regressions |
   keyof typeof workflows
 
@@ -21,6 +23,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
   ...drills,
   ...diskFailures,
   ...compaction,
+  ...offsets,
   ...workflows
 }
 

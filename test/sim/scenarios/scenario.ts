@@ -14,6 +14,7 @@ export type Subject =
   'transfers' |
   'compacted' |
   'conditions' |
+  'sparse' |
   'groups' |
   'jobs' |
   'transactions'
@@ -112,7 +113,7 @@ const plainShape: Shape = {
   transactions: undefined
 }
 
-export function shapeOfScenario ({ shape }: Scenario): Shape {
+export function shapeOfScenario ({ shape }: Pick<Scenario, 'shape'>): Shape {
   const whole = { ...plainShape, ...shape }
   return { ...whole, config: { ...plainShape.config, logFlush: whole.flush, ...shape?.config } }
 }

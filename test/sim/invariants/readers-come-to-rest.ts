@@ -1,0 +1,38 @@
+/**
+ * Every consumer reaches the end, and deleting what was read writes nothing more: a fetch below the end brings a batch,
+ * and each deletion in a log removes a message or marker. The clients of `sparse.ts` also try both at rest.
+ */
+import type { Entry, GroupView, ReplicaView } from '../group-view.ts'
+import type { Invariant, Promises, Violate } from '../invariant.ts'
+import type { FetchSeen, StartTold } from '../offset-observations.ts'
+import { visibleIn } from '../offset-view.ts'
+
+export class ReadersComeToRest implements Invariant {
+  readonly #violate: (message: string) => void
+  readonly #promises: Promises
+
+  constructor (violate: Violate, promises: Promises) {
+    this.#violate = message => violate('ReadersComeToRest', message)
+    this.#promises = promises
+  }
+
+  fetchSeen (group: GroupView, { who, position, end, seemsAtEnd }: FetchSeen): void {
+    // A read comes back empty if its file was removed or replaced after it was planned.
+    if (seemsAtEnd && position < end && position >= group.removedEnd && group.cleanTo === 0) {
+      this.#violate(`${who}: a fetch from ${position} brings nothing, though the end is ${end}`)
+    }
+  }
+
+  recordsDeleted (group: GroupView, { who, offset }: StartTold, before: number): void {
+    const [kept] = visibleIn(group, Math.max(offset, group.cleanTo), before)
+    if (kept !== undefined) this.#violate(`${who}: a deletion before ${before} leaves the batch at ${kept.base}`)
+  }
+
+  appended (group: GroupView, { entries }: ReplicaView, { base, deletesBefore }: Entry): void {
+    if (deletesBefore === undefined || !this.#promises.hasVisibleOffsets) return
+    const from = entries.findLast(entry => entry.base < base && entry.deletesBefore !== undefined)?.deletesBefore ?? 0
+    if (visibleIn(group, from, deletesBefore).length === 0) {
+      this.#violate(`${group.name}: the entry at ${base} deletes no message or marker, from ${from} to ${deletesBefore}`)
+    }
+  }
+}
