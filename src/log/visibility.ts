@@ -85,7 +85,10 @@ export class Visibility {
    */
   hide (start: number, end: number, settledEnd: number): void {
     const { runs } = this
-    if (runs.needsPruning) runs.prune(this.#logStart, settledEnd, [...this.#openTransactions(settledEnd)])
+    if (runs.needsPruning) {
+      // The last stable offset stops at the log start if retention has removed the beginning of an open transaction.
+      runs.prune(this.#logStart, settledEnd, [this.#logStart, ...this.#openTransactions(settledEnd)])
+    }
     runs.add(start, end)
   }
 
