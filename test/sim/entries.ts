@@ -22,6 +22,7 @@ import type { Entry } from './group-view.ts'
 
 /** @param keepsBatch  whether the entry gets a copy of the bytes */
 export function entryOf (bytes: Uint8Array, at: number, base: number, term: number, keepsBatch: boolean): Entry {
+  const start = logStartOf(bytes, at)
   return {
     base,
     end: base + lastOffsetDeltaOf(bytes, at) + 1,
@@ -34,15 +35,16 @@ export function entryOf (bytes: Uint8Array, at: number, base: number, term: numb
     bytes: batchBytesOf(bytes, at),
     isTransactional: isTransactional(bytes, at) || isTransactionalPut(bytes, at),
     marker: isMarker(bytes, at) ? markerOf(bytes.subarray(at)) : undefined,
-    deletesBefore: logStartOf(bytes, at),
+    deletesBefore: start?.offset,
+    isAgreement: start?.run !== undefined,
     hidden: hiddenTypeOf(bytes, at) >= ControlType.put ? bytes.slice(at, at + batchBytesOf(bytes, at)) : undefined,
     batch: keepsBatch ? new Uint8Array(bytes.subarray(at, at + batchBytesOf(bytes, at))) : undefined
   }
 }
 
-function logStartOf (bytes: Uint8Array, at: number): number | undefined {
+function logStartOf (bytes: Uint8Array, at: number): { offset: number, run?: unknown } | undefined {
   const record = hiddenTypeOf(bytes, at) === ControlType.logStart ? controlRecordOf(bytes.subarray(at)) : undefined
-  return record?.type === ControlType.logStart ? record.offset : undefined
+  return record?.type === ControlType.logStart ? record : undefined
 }
 
 /** Whether the batch stands in for a transactional one whose messages are all pending. */

@@ -26,6 +26,8 @@ export interface Entry {
   readonly marker?: Marker | undefined
   /** The log start that it sets. */
   readonly deletesBefore?: number | undefined
+  /** Whether it completes the partition's upgrade to visible offsets. */
+  readonly isAgreement?: boolean
   /** All of it, if it is about pending messages. */
   readonly hidden?: Uint8Array | undefined
   /** All of it, in a run with compaction. A leader's batch may lack its offset and term. */

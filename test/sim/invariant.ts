@@ -33,8 +33,6 @@ export interface Promises {
   readonly alwaysSynced: boolean
   /** Every broker is a cluster of its own. */
   readonly apart: boolean
-  /** The run begins at a level at which clients are told only the offsets of messages and markers. */
-  readonly hasVisibleOffsets: boolean
   /** Leaders have no reason to change, as far as these brokers are concerned; undefined: they may always. */
   readonly isSound: IsSound | undefined
   /** What a broker's clock showed before it was put back a moment ago; -Infinity: it was not. */

@@ -126,12 +126,12 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new SequencesKept(violate, promises),
     new VotersKeepTheirLogs(violate),
     new CopyEnds(violate),
-    new BatchesWereWritten(violate, promises),
-    new PositionsStayInRange(violate, promises),
-    new EndsAreVisible(violate, promises),
+    new BatchesWereWritten(violate),
+    new PositionsStayInRange(violate),
+    new EndsAreVisible(violate),
     new FetchesSkipNothing(violate),
     new NoFalseDivergence(violate),
-    new ReadersComeToRest(violate, promises),
+    new ReadersComeToRest(violate),
     ...promises.isSound === undefined ? [] : [new LeaderStays(violate, promises.isSound)]
   ]
 }

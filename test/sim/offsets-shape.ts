@@ -2,9 +2,10 @@
  * A short shape for the offsets that clients see. Its partitions are mostly idle, because a new message conceals a
  * wrong end offset, while elections, moves, deletions and delayed messages add hidden batches to them.
  */
-import { faultKindOf } from './nemesis.ts'
+import { featureRange, visibleOffsetsLevel } from '../../src/base/versions.ts'
+import { type FaultKind, faultKindOf } from './nemesis.ts'
 import { shapeOfScenario } from './scenarios/scenario.ts'
-import type { Shape } from './swarm.ts'
+import { newestLevel, type Shape } from './swarm.ts'
 import type { World } from './world.ts'
 
 /** A topic with few messages, and its clients. All pauses are means, and Infinity leaves that client out. */
@@ -26,7 +27,22 @@ export interface SparseShape {
 }
 
 /** The other seeds have one broker, which costs a fraction. */
-const clusterShare = 0.5
+const clusterShare = 0.6
+/** The share of seeds that begin at the level before visible offsets. */
+const upgradeShare = 0.15
+
+/** All brokers restart, and then support the newest level. The run's pace restores the product's value. */
+const upgrade: FaultKind = {
+  name: 'upgrade',
+  lastsMs: 100,
+  begin: ({ brokers }) => {
+    for (const broker of brokers) broker.kill()
+    Object.assign(featureRange, { max: newestLevel })
+    return () => {
+      for (const broker of brokers) broker.start()
+    }
+  }
+}
 
 export function offsetsShapeOf (world: World): Shape {
   const random = world.random('offsets')
@@ -39,16 +55,19 @@ export function offsetsShapeOf (world: World): Shape {
     flush === 'always' ? pick('crash', 'crash', 'failed-sync', 'failed-io', apart ? 'crash' : 'blackout') : 'kill',
     apart ? pick('stop', 'slow-disk') : pick('isolated', 'isolated', 'mute', 'pause', 'slow-disk')
   ]
+  const upgrades = random.next() < upgradeShare
+  const faults = [...kinds.map(faultKindOf), ...upgrades ? [upgrade] : []]
   return shapeOfScenario({
     shape: {
       ...sparseBase,
+      level: upgrades ? visibleOffsetsLevel - 1 : newestLevel,
       apart,
       brokers: apart ? 1 : 3,
       flush,
       faultsMs: 6000,
       faultMsMax: apart ? 500 : 2000,
-      faults: kinds.map(faultKindOf),
-      faultCount: kinds.length,
+      faults,
+      faultCount: faults.length,
       diskMs: pick(0.1, 1),
       valueBytesMax: pick(10, 400),
       sparse: {

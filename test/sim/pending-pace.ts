@@ -20,7 +20,10 @@ const crowdedBytesMax = 512
 const lookItem = 2 ** 32 - 1
 
 /** @returns how to take that back */
-export function pacePending (world: World, { delays, jobs, workflows, sparse, ages, isBrief = false }: Shape): () => void {
+export function pacePending (
+  world: World,
+  { delays, jobs, workflows, sparse, ages, isBrief = false }: Shape
+): () => void {
   const shape = delays ?? jobs ?? workflows ?? (sparse && { bodiesMs: 0 })
   if (shape === undefined) return () => {}
   return undoAll(

@@ -3,7 +3,6 @@ import type { Promises } from './invariant.ts'
 
 export const plainPromises: Promises = {
   alwaysSynced: true,
-  hasVisibleOffsets: true,
   apart: false,
   isSound: undefined,
   putBackFromMs: () => -Infinity,

@@ -4,7 +4,13 @@ import { createHash } from 'node:crypto'
 import { inspect } from 'node:util'
 import { journalLine } from './journal-shape.ts'
 import type { SeedResult } from './run-seed.ts'
-import { type CompactionCounts, type Outcome, type ShapeName, shapeNameOf, type SimulationOptions } from './simulation.ts'
+import {
+  type CompactionCounts,
+  type Outcome,
+  type ShapeName,
+  shapeNameOf,
+  type SimulationOptions
+} from './simulation.ts'
 import { Violation } from './world.ts'
 import type { Shape } from './swarm.ts'
 
@@ -67,9 +73,7 @@ export function shapeLine (shape: Shape): string {
       shape.compaction === undefined
         ? ''
         : `compaction ${inspect(shape.compaction, { breakLength: Infinity, compact: true })}, `
-    }${
-      shape.workflows === undefined ? '' : `workflows ${JSON.stringify(shape.workflows)}, `
-    }${
+    }${shape.workflows === undefined ? '' : `workflows ${JSON.stringify(shape.workflows)}, `}${
       shape.sparse === undefined ? '' : `sparse ${inspect(shape.sparse, { breakLength: Infinity, compact: true })}, `
     }client ${clientLatencyMs} ms, disk ${diskMs} ms, links ${weather.latencyMs} ms`
 }

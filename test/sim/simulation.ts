@@ -88,7 +88,12 @@ export interface SimulationOptions {
 }
 
 /** The shapes that an option selects in place of the general one. */
-const shapes = { compaction: compactedShapeOf, journal: journalShapeOf, workflows: denseShapeOf, offsets: offsetsShapeOf }
+const shapes = {
+  compaction: compactedShapeOf,
+  journal: journalShapeOf,
+  workflows: denseShapeOf,
+  offsets: offsetsShapeOf
+}
 export type ShapeName = keyof typeof shapes
 export const shapeNameOf = (options: Pick<SimulationOptions, ShapeName>): ShapeName | undefined =>
   (Object.keys(shapes) as ShapeName[]).find(name => options[name])

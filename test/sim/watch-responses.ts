@@ -12,13 +12,19 @@ import { entriesIn } from './entries.ts'
 import type { GroupView } from './group-view.ts'
 import type { Listeners } from './invariant.ts'
 import type { Asked } from './offset-observations.ts'
+import { hasAgreed } from './offset-view.ts'
 import type { World } from './world.ts'
 
 interface ByPartition {
   readonly topics: ReadonlyArray<{ readonly partitions: ReadonlyArray<{ readonly index: number }> }>
 }
 type PartOf<Message extends ByPartition> = Message['topics'][number]['partitions'][number]
-type WatchedApi = typeof fetch | typeof listOffsets | typeof offsetForLeaderEpoch | typeof deleteRecords | typeof produce
+type WatchedApi =
+  typeof fetch |
+  typeof listOffsets |
+  typeof offsetForLeaderEpoch |
+  typeof deleteRecords |
+  typeof produce
 
 /** One partition's share of a request and its response. */
 interface Exchange<Api extends WatchedApi> {
@@ -38,6 +44,7 @@ export class ResponseWatch {
   readonly #world: World
   readonly #observed: Listeners
   readonly #groupIn: (folder: string) => GroupView | undefined
+  readonly #beginsUpgraded: boolean
   readonly #readers = new Map<AnyApi, (exchange: any) => void>([
     [fetch, exchange => this.#fetched(exchange)],
     [listOffsets, exchange => this.#listed(exchange)],
@@ -46,7 +53,13 @@ export class ResponseWatch {
     [produce, exchange => this.#produced(exchange)]
   ])
 
-  constructor (world: World, observed: Listeners, groupIn: (folder: string) => GroupView | undefined) {
+  constructor (
+    world: World,
+    observed: Listeners,
+    groupIn: (folder: string) => GroupView | undefined,
+    beginsUpgraded: boolean
+  ) {
+    this.#beginsUpgraded = beginsUpgraded
     this.#world = world
     this.#observed = observed
     this.#groupIn = groupIn
@@ -60,7 +73,7 @@ export class ResponseWatch {
     const parts = partsOf(request).flatMap(sent => {
       const group = this.#groupIn(`${client.topicId}-${sent.index}`)
       const who = `${client.name} at broker ${broker}, ${client.topic}/${sent.index}`
-      return group === undefined ? [] : [{ group, sent, asked: askedOf(group, broker, who) }]
+      return group === undefined ? [] : [{ group, sent, asked: askedOf(group, broker, who, this.#beginsUpgraded) }]
     })
     return response => {
       const tookMs = this.#world.nowMs - sentMs
@@ -134,12 +147,14 @@ const partsOf = (message: unknown): ReadonlyArray<PartOf<ByPartition>> =>
   (message as ByPartition).topics[0]?.partitions ?? []
 
 /** Returns a function that describes the replica once the response has come. */
-function askedOf ({ replicas, committed }: GroupView, broker: number, who: string): () => Asked {
+function askedOf (group: GroupView, broker: number, who: string, beginsUpgraded: boolean): () => Asked {
+  const { replicas, committed } = group
   const replica = replicas.get(broker)
   const { role, term = 0, highWatermark = 0, durableEnd = 0, setbacks } = replica ?? {}
   const isEstablished = role === 'leader' && committed.some(entry => entry.term === term && entry.end <= highWatermark)
   return () => {
     const isSteady = replicas.get(broker) === replica && replica?.setbacks === setbacks
-    return { who, term, isEstablished, settledEnd: isSteady ? Math.min(highWatermark, durableEnd) : 0 }
+    const settledEnd = isSteady ? Math.min(highWatermark, durableEnd) : 0
+    return { who, term, isEstablished, settledEnd, isUpgraded: beginsUpgraded || hasAgreed(group, settledEnd) }
   }
 }

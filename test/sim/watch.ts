@@ -71,7 +71,6 @@ export class Watch {
     const judges = invariants((name, message) => world.violate(name, message), {
       alwaysSynced: shape.flush === 'always',
       apart: shape.apart,
-      hasVisibleOffsets: shape.level >= visibleOffsetsLevel,
       isSound: shape.leadersStay ? broker => nemesis.isSound(broker) : undefined,
       putBackFromMs: broker => brokers[broker - 1]!.clock.putBackFromMs,
       latestDateMs: () => Math.max(...brokers.flatMap(({ clock }) => [clock.wallMs(), clock.putBackFromMs])),
@@ -90,7 +89,8 @@ export class Watch {
     })
     this.#invariants = [...judges, this.workflows]
     this.#observed = listenersOf(this.#invariants)
-    this.responses = new ResponseWatch(world, this.#observed, folder => this.groupIn(folder))
+    const isUpgraded = shape.level >= visibleOffsetsLevel
+    this.responses = new ResponseWatch(world, this.#observed, folder => this.groupIn(folder), isUpgraded)
     this.onAcknowledged = (topicId, partition, batch) => {
       const group = this.#byKey.get(`${topicId}-${partition}`)
       if (group !== undefined) {

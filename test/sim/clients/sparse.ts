@@ -64,7 +64,12 @@ export class Sparse {
     const partitions = [...Array(this.#shape.partitions).keys()]
     const keys = partitions.map(partition => ledger.history.addKey(`${sparseTopic}/${partition}`))
     const common = { ledger, keys, pauseMs, recordsMax, valueBytesMax, recordOf: (value: string) => this.#draw(value) }
-    const committed = new CommittedLedger(world, { ...unchecked, all: ledger.history, keys, tell: what => watch.tell(what) })
+    const committed = new CommittedLedger(world, {
+      ...unchecked,
+      all: ledger.history,
+      keys,
+      tell: what => watch.tell(what)
+    })
     this.#writers = [
       new Producer({
         ...common,
@@ -72,7 +77,7 @@ export class Sparse {
         partitions,
         idempotent: false,
         acks: -1,
-        inFlightMax: 1,
+        inFlightMax: 5,
         batchesMax: Infinity,
         deliveryMs: timeoutMs
       }),

@@ -66,6 +66,8 @@ const versions = {
 const addVersion = 3
 const retryMs = 100
 const hesitationMsMax = 1500
+/** A longer pause of its own could keep it from committing before the run ends. */
+const stallMsMax = 15_000
 /** Clocks may be so much too fast. */
 const clockShare = 0.88
 /** Longer than a request waits for the end of the last transaction. */
@@ -150,7 +152,7 @@ export class TransactionalProducer {
 
   /** It does nothing for a while, and goes on as if it had not been away. */
   sleep (ms: number): void {
-    this.#asleepUntilMs = this.#client.world.nowMs + ms
+    this.#asleepUntilMs = this.#client.world.nowMs + Math.min(ms, stallMsMax)
   }
 
   /** It ends without a word. */
@@ -273,7 +275,7 @@ export class TransactionalProducer {
     if (this.#batchesLeft === 0) return
     // Now and then it takes so long that the transaction's time is over.
     const pauseMs = client.random.next() < 0.03 / batchCount
-      ? this.#options.timeoutMs * 1.5
+      ? Math.min(this.#options.timeoutMs * 1.5, stallMsMax)
       : this.#options.pauseMs / batchCount
     this.#later(pauseMs * client.random.next(), () => {
       if (batches === this.#batches) this.#write()

@@ -3,21 +3,19 @@
  * offset, for a reader of committed messages that gets nothing else.
  */
 import { entryAt, type GroupView } from '../group-view.ts'
-import type { Invariant, Promises, Violate } from '../invariant.ts'
+import type { Invariant, Violate } from '../invariant.ts'
 import type { FetchSeen } from '../offset-observations.ts'
 import { isAbortedAt, isVisible } from '../offset-view.ts'
 
 export class BatchesWereWritten implements Invariant {
   readonly #violate: (message: string) => void
-  readonly #promises: Promises
 
-  constructor (violate: Violate, promises: Promises) {
+  constructor (violate: Violate) {
     this.#violate = message => violate('BatchesWereWritten', message)
-    this.#promises = promises
   }
 
-  fetchSeen (group: GroupView, { who, batches, committedOnly }: FetchSeen): void {
-    for (const batch of this.#promises.hasVisibleOffsets ? batches : batches.filter(isVisible)) {
+  fetchSeen (group: GroupView, { who, batches, committedOnly, isUpgraded }: FetchSeen): void {
+    for (const batch of isUpgraded ? batches : batches.filter(isVisible)) {
       const { base, end, term, crc, producerId, marker } = batch
       const entry = entryAt(group.committed, base)
       if (entry === undefined || !isVisible(batch) || !isVisible(entry) || entry.term !== term) {

@@ -3,24 +3,22 @@
  * the replica had settled when it was asked, and ListOffsets covers all that earlier leaders committed.
  */
 import type { GroupView } from '../group-view.ts'
-import type { Invariant, Promises, Violate } from '../invariant.ts'
+import type { Invariant, Violate } from '../invariant.ts'
 import type { EndTold } from '../offset-observations.ts'
 import { followsVisible, stableEndOf, visibleEndOf } from '../offset-view.ts'
 
 export class EndsAreVisible implements Invariant {
   readonly #violate: (message: string) => void
-  readonly #promises: Promises
 
-  constructor (violate: Violate, promises: Promises) {
+  constructor (violate: Violate) {
     this.#violate = message => violate('EndsAreVisible', message)
-    this.#promises = promises
   }
 
   endTold (group: GroupView, told: EndTold): void {
-    const { who, offset, isStable, position } = told
+    const { who, offset, isStable, position, isUpgraded } = told
     const what = `${who}: the ${isStable ? 'last stable' : 'end'} offset ${offset}`
     // A client that stands in the last hidden run is told its own position.
-    if (this.#promises.hasVisibleOffsets && offset !== position && !followsVisible(group, offset)) {
+    if (isUpgraded && offset !== position && !followsVisible(group, offset)) {
       this.#violate(`${what} follows no message or marker; the last one ends at ${visibleEndOf(group, offset)}`)
     }
     const end = coveredEndOf(group, told)
@@ -31,7 +29,10 @@ export class EndsAreVisible implements Invariant {
   }
 }
 
-function coveredEndOf ({ committed, committedIn }: GroupView, { term, settledEnd, position, isStable }: EndTold): number {
+function coveredEndOf (
+  { committed, committedIn }: GroupView,
+  { term, settledEnd, position, isStable }: EndTold
+): number {
   // These offsets wait for the replica's own disk.
   if (position !== undefined || isStable) return settledEnd
   return Math.max(settledEnd, committed[committedIn.findLastIndex(inTerm => inTerm < term)]?.end ?? 0)

@@ -3,27 +3,25 @@
  * reported start, with which some clients compare their position.
  */
 import type { GroupView } from '../group-view.ts'
-import type { Invariant, Promises, Violate } from '../invariant.ts'
+import type { Invariant, Violate } from '../invariant.ts'
 import type { Asked, StartTold } from '../offset-observations.ts'
 import { followsVisible, visibleIn } from '../offset-view.ts'
 
 export class PositionsStayInRange implements Invariant {
   readonly #violate: (message: string) => void
-  readonly #promises: Promises
 
-  constructor (violate: Violate, promises: Promises) {
+  constructor (violate: Violate) {
     this.#violate = message => violate('PositionsStayInRange', message)
-    this.#promises = promises
   }
 
-  startTold (group: GroupView, { who, offset }: StartTold): void {
-    if (this.#promises.hasVisibleOffsets && !followsVisible(group, offset)) {
+  startTold (group: GroupView, { who, offset, isUpgraded }: StartTold): void {
+    if (isUpgraded && !followsVisible(group, offset)) {
       this.#violate(`${who}: the start ${offset} follows no message or marker`)
     }
   }
 
-  outOfRange (group: GroupView, { who }: Asked, position: number): void {
-    if (!this.#promises.hasVisibleOffsets || position > group.committedEnd) return
+  outOfRange (group: GroupView, { who, isUpgraded }: Asked, position: number): void {
+    if (!isUpgraded || position > group.committedEnd) return
     if (visibleIn(group, position, group.removedEnd).length === 0) {
       this.#violate(`${who}: ${position} is out of range, though no later message was removed`)
     }

@@ -3,20 +3,23 @@
  * and each deletion in a log removes a message or marker. The clients of `sparse.ts` also try both at rest.
  */
 import type { Entry, GroupView, ReplicaView } from '../group-view.ts'
-import type { Invariant, Promises, Violate } from '../invariant.ts'
+import type { Invariant, Violate } from '../invariant.ts'
 import type { FetchSeen, StartTold } from '../offset-observations.ts'
 import { visibleIn } from '../offset-view.ts'
 
 export class ReadersComeToRest implements Invariant {
   readonly #violate: (message: string) => void
-  readonly #promises: Promises
+  /** Only for upgraded logs that clients read. A coordinator repeats its start whenever it needs an empty entry. */
+  readonly #checkedFrom = new Map<GroupView, number>()
 
-  constructor (violate: Violate, promises: Promises) {
+  constructor (violate: Violate) {
     this.#violate = message => violate('ReadersComeToRest', message)
-    this.#promises = promises
   }
 
-  fetchSeen (group: GroupView, { who, position, end, seemsAtEnd }: FetchSeen): void {
+  fetchSeen (group: GroupView, { who, position, end, seemsAtEnd, isUpgraded }: FetchSeen): void {
+    if (isUpgraded && !this.#checkedFrom.has(group)) {
+      this.#checkedFrom.set(group, Math.max(...group.replicas.values().map(({ logEnd }) => logEnd)))
+    }
     // A read comes back empty if its file was removed or replaced after it was planned.
     if (seemsAtEnd && position < end && position >= group.removedEnd && group.cleanTo === 0) {
       this.#violate(`${who}: a fetch from ${position} brings nothing, though the end is ${end}`)
@@ -29,10 +32,12 @@ export class ReadersComeToRest implements Invariant {
   }
 
   appended (group: GroupView, { entries }: ReplicaView, { base, deletesBefore }: Entry): void {
-    if (deletesBefore === undefined || !this.#promises.hasVisibleOffsets) return
+    if (deletesBefore === undefined || base < (this.#checkedFrom.get(group) ?? Infinity)) return
     const from = entries.findLast(entry => entry.base < base && entry.deletesBefore !== undefined)?.deletesBefore ?? 0
     if (visibleIn(group, from, deletesBefore).length === 0) {
-      this.#violate(`${group.name}: the entry at ${base} deletes no message or marker, from ${from} to ${deletesBefore}`)
+      this.#violate(
+        `${group.name}: the entry at ${base} deletes no message or marker, from ${from} to ${deletesBefore}`
+      )
     }
   }
 }

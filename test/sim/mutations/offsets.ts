@@ -67,7 +67,7 @@ export const offsets: readonly Mutation[] = [
   {
     name: 'save-visible-start-late',
     bug: 'the visible start is saved only by the first checkpoint after the deletion',
-    scenario: 'emptied-log',
+    scenario: 'killed-after-retention',
     inject: () => override(LogFiles.prototype, 'state', truth =>
       function (this: LogFiles, newStart) {
         return truth.call(this, newStart, newStart)
@@ -133,7 +133,11 @@ export const offsets: readonly Mutation[] = [
     bug: 'DeleteRecords does not lower its offset to the end of the last message',
     scenario: 'idle-elections',
     inject: () =>
-      overrideWithin(Deletions.prototype, 'request', () => override(ReadableLog.prototype, 'knownVisibleEnd', () => end => end))
+      overrideWithin(
+        Deletions.prototype,
+        'request',
+        () => override(ReadableLog.prototype, 'knownVisibleEnd', () => end => end)
+      )
   }
 ]
 

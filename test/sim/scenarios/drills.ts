@@ -102,7 +102,7 @@ export const drills = {
   fillers: {
     story: 'a consumer follows delayed messages at a level whose end offsets include hidden batches',
     shape: { ...quiet, ...alone, level: visibleOffsetsLevel - 1, delays: { ...delays, pauseMs: 400 } },
-    script: [{ waitMs: 1000 }]
+    script: [{ waitMs: 3000 }]
   },
   'slow-replay': {
     story: 'all brokers start again with slow disks, so that a leader is elected before it has replayed its log',

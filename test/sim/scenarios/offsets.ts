@@ -30,25 +30,34 @@ export const offsets = {
   },
   'hidden-runs': {
     story: 'a broker restarts with a log whose few messages lie between long runs of delayed ones',
-    ...sparse({ delayedShare: 0.9, pauseMs: 100, writesMs: 3000 }, { ...alone, recordsMax: 1, valueBytesMax: 400 }),
-    script: times(3, { fault: 'kill', on: 'first' }, { waitMs: 800 })
+    ...sparse(
+      { delayedShare: 0.9, partitions: 2, pauseMs: 100, writesMs: 4000 },
+      { ...alone, recordsMax: 1, valueBytesMax: 400 }
+    ),
+    script: times(6, { fault: 'kill', on: 'first' }, { waitMs: 500 })
   },
   'emptied-log': {
-    story: 'retention empties a log that ends with hidden batches, which is then reopened and moved',
+    story: 'retention empties a log that ends with hidden batches, which is then moved',
     ...sparse({ replicas: 2, retentionMs: 1000, writesMs: 1000 }),
     script: [
       { handTo: 'second' },
-      { awaitNote: 'start-moved', on: 'second' },
-      { fault: 'kill', on: 'second' },
-      { waitMs: 3000 },
+      { waitMs: 5000 },
       { moveTo: ['spare'] },
       { waitMs: 500 }
     ]
   },
+  'killed-after-retention': {
+    story: 'a broker is killed each time that retention has removed a segment, which often ends with hidden batches',
+    ...sparse(
+      { delayedShare: 0.9, retentionMs: 300, writesMs: 60_000 },
+      { ...alone, recordsMax: 1, valueBytesMax: 400 }
+    ),
+    script: times(4, { awaitNext: 'start-moved', on: 'first' }, { fault: 'kill', on: 'first' })
+  },
   'replaced-hidden-run': {
     story: 'a leader that is cut off appends hidden batches, whose offsets its successor gives to messages',
-    ...sparse({ delayedShare: 0.6, pauseMs: 100, writesMs: 4000, keptRuns: 64 }, { recordsMax: 1 }),
-    script: [{ fault: 'isolated', on: 'first', forMs: 2500 }, { handTo: 'first' }, { waitMs: 1500 }]
+    ...sparse({ delayedShare: 0.6, pauseMs: 100, writesMs: 6000, keptRuns: 64 }, { recordsMax: 1 }),
+    script: times(2, { fault: 'isolated', on: 'leader', forMs: 2000 }, { waitMs: 1000 })
   },
   'overlapping-aborts': {
     story: 'consumers of both isolation levels follow transactions that overlap and abort',
@@ -57,7 +66,7 @@ export const offsets = {
   },
   'compacted-to-the-end': {
     story: 'a broker restarts after it has compacted and purged an idle log',
-    ...sparse({ policy: 'compact', writesMs: 1000 }, { ...alone, recordsMax: 1 }),
+    ...sparse({ policy: 'compact', partitions: 4, pauseMs: 80, writesMs: 1000 }, { ...alone, recordsMax: 1 }),
     script: [{ waitMs: 6000 }, { fault: 'stop', on: 'first' }, { waitMs: 500 }]
   }
 } as const satisfies Record<string, Scenario>
