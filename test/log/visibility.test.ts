@@ -7,6 +7,7 @@ import { writeAt } from '../../src/disk/checked-file.ts'
 import { Checkpoint, checkpointPath, readCheckpoint } from '../../src/log/checkpoint.ts'
 import { HiddenRuns, keptRuns } from '../../src/log/hidden-runs.ts'
 import { noteRestart } from '../../src/log/log-restart.ts'
+import { Visibility } from '../../src/log/visibility.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import fc from '../properties.ts'
 import { batchOf, hiddenBatchOf, LogHost } from './kit.ts'
@@ -61,6 +62,13 @@ t.test('the index stays small behind an open transaction, and keeps its run and 
   t.ok(countMax < 3 * (keptRuns.newest + keptRuns.longest))
   t.same([runs.visibleEnd(4), runs.skip(10)], [3, 1000])
   t.ok(runs.completeFrom > 90_000)
+})
+
+t.test('the run below the log start outlasts many longer ones', async t => {
+  const visibility = new Visibility(new FaultyDisk(), directory, [])
+  visibility.startMoved(5 as Offset, 4 as Offset)
+  for (let offset = 10; offset < 10_000; offset += 3) visibility.hide(offset, offset + 2, offset)
+  t.equal(visibility.runs.visibleEnd(5), 4)
 })
 
 const steps = fc.array(

@@ -1,7 +1,7 @@
 /** Whole clusters in virtual time. `npm run sim:soak` runs new seeds. */
 import t from 'tap'
 import { testSeeds } from '../seeds.ts'
-import { problemOf } from './report.ts'
+import { failureLines, problemOf } from './report.ts'
 import { runSeed } from './run-seed.ts'
 
 // A busy machine is no failure.
@@ -30,4 +30,14 @@ t.test('a seed with compaction runs rounds, and the same ones each time', async 
   t.equal(problemOf(result), undefined)
   t.ok(result.outcome!.compaction[0] > 0)
   t.equal((await run()).outcome?.digest, result.outcome?.digest)
+})
+
+t.test('seeds for the offsets that clients see violate nothing, and give the same run each time', async t => {
+  const run = async (seed: number): Promise<string | undefined> => {
+    const { outcome, error } = await runSeed(seed, { offsets: true })
+    t.same(error === undefined ? [] : failureLines(seed, error, ' --offsets'), [])
+    return outcome?.digest
+  }
+  for (const seed of seeds.slice(1)) await run(seed)
+  t.equal(await run(seeds[0]!), await run(seeds[0]!))
 })

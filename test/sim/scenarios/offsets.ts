@@ -56,8 +56,8 @@ export const offsets = {
   },
   'replaced-hidden-run': {
     story: 'a leader that is cut off appends hidden batches, whose offsets its successor gives to messages',
-    ...sparse({ delayedShare: 0.6, pauseMs: 100, writesMs: 6000, keptRuns: 64 }, { recordsMax: 1 }),
-    script: times(2, { fault: 'isolated', on: 'leader', forMs: 2000 }, { waitMs: 1000 })
+    ...sparse({ delayedShare: 0.6, pauseMs: 100, writesMs: 3000, keptRuns: 64 }, { recordsMax: 6 }),
+    script: [{ fault: 'isolated', on: 'first', forMs: 2000 }, { handTo: 'first' }, { waitMs: 4000 }]
   },
   'overlapping-aborts': {
     story: 'consumers of both isolation levels follow transactions that overlap and abort',
