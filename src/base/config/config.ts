@@ -121,7 +121,7 @@ export const settings = {
     'always',
     oneOf('always', 'interval', 'os'),
     'When a write is synced to disk: `always` before it is acknowledged, ' +
-      '`interval` within `log.flush_interval_ms`, `os` when the operating system writes it'
+      '`interval` within `log.flush_interval_ms`, `os` when the operating system writes it, or after 30 s'
   ),
   logFlushIntervalMs: setting(
     'log.flush_interval_ms',
