@@ -32,7 +32,7 @@ export class CleanerQueue {
   #waiting: Waiting[] = []
   #isPolling = false
   #isBusy = false
-  #pool: Promise<Offload> | undefined
+  #pool: Offload | undefined
 
   constructor (options: CleanerQueueOptions) {
     this.#options = options
@@ -46,7 +46,7 @@ export class CleanerQueue {
 
   /** Call it after all logs have closed. */
   async close (): Promise<void> {
-    await (await this.#pool)?.close()
+    await this.#pool?.close()
   }
 
   /** Polls while rounds wait, because neither a stop nor another thread's release of a slot sends a signal. */
@@ -89,8 +89,9 @@ export class CleanerQueue {
   #offloaded (limits: CleaningLimits): CleanerTurn {
     const url = new URL(`./cleaner-job${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
     const run = async <Result>(step: string, data?: unknown): Promise<Result> => {
-      this.#pool ??= import('../runtime/offload.ts').then(({ Offload }) => new Offload(offloadLimits))
-      return await (await this.#pool).run(url, step, data)
+      // The import is repeated each time, so that a failure for lack of file descriptors is not kept.
+      const { Offload } = await import('../runtime/offload.ts')
+      return await (this.#pool ??= new Offload(offloadLimits)).run(url, step, data)
     }
     return {
       map: request => run('map', { limits, request, isPrivate: this.#options.isPrivate === true }),

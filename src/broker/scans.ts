@@ -26,7 +26,7 @@ export class Scans {
   readonly #offloads: boolean
   readonly #logger: Logger
   readonly #onDamage: () => void
-  #pool: Promise<Offload> | undefined
+  #pool: Offload | undefined
   /** The logs to scrub, with the next one first. */
   readonly #scrubbed: Scrubbed[] = []
   readonly #endRounds: () => void
@@ -57,9 +57,9 @@ export class Scans {
   readonly scan: Scan = async request => {
     const bytes = Math.min(request.toPosition, request.stopPosition ?? Infinity) - request.fromPosition
     if (!this.#offloads || bytes < offloadBytesMin) return await scanFile(this.#disk, request)
-    this.#pool ??= import('../runtime/offload.ts').then(({ Offload }) => new Offload(offloadLimits))
-    const pool = await this.#pool
-    return await pool.run(
+    // The import is repeated each time, so that a failure for lack of file descriptors is not kept.
+    const { Offload } = await import('../runtime/offload.ts')
+    return await (this.#pool ??= new Offload(offloadLimits)).run(
       new URL(`./scan-job${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url),
       'scan',
       request
@@ -79,7 +79,7 @@ export class Scans {
   async close (): Promise<void> {
     this.#endRounds()
     await this.#stepping
-    await (await this.#pool)?.close()
+    await this.#pool?.close()
   }
 
   /** Scans the next range of the first log that has one. A log whose round is over moves to the end of the queue. */
