@@ -122,7 +122,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   try {
     await openSegment(disk, directory, files.writing)
     // Sync the data of the previous run, which may be unsynced under `os` or after a kill between write and sync.
-    if (!wasSuspect) await syncSegments(disk, directory, segments, checkpoint?.state.durable, logEndOffset)
+    if (!wasSuspect) await syncSegments(disk, directory, segments, checkpoint, logEndOffset)
     const isOutdated = checkpoint === undefined || (checkpoint.state.ordered && config.flush !== 'always')
     if (isOutdated || wasSuspect || recovered.loss !== undefined) await files.saveState()
     if (wasSuspect) {

@@ -4,7 +4,7 @@
  */
 import type { Offset } from '../base/domain/ids.ts'
 import { baseOffsetOf, nextOffsetOf } from '../record/record-batch.ts'
-import type { LogPoint } from './checkpoint.ts'
+import type { FoundCheckpoint } from './checkpoint.ts'
 import { readAt, readWhole, replaceWhole, syncFile, writeAt } from '../disk/checked-file.ts'
 import type { Disk, DiskFile } from '../disk/disk.ts'
 import { offsetEntryBytes, OffsetIndex, segmentSpanMax } from './offset-index.ts'
@@ -39,10 +39,13 @@ export async function syncSegments (
   disk: Disk,
   directory: string,
   segments: readonly Segment[],
-  durable: LogPoint | undefined,
+  checkpoint: FoundCheckpoint | undefined,
   logEndOffset: Offset
 ): Promise<void> {
-  if (durable?.offset === logEndOffset) return
+  const durable = checkpoint?.state.durable
+  // Batches that the kernel has failed to write may have left no other trace than the error of the next sync.
+  const mayHaveError = checkpoint?.sameBoot === true && !checkpoint.state.ordered
+  if (durable?.offset === logEndOffset && !mayHaveError) return
   for (const segment of segments) {
     if (segment.base < (durable?.segmentBase ?? 0)) continue
     const file = segment.file ?? await disk.open(segmentPath(directory, segment.base, 'log'), 'write')

@@ -31,7 +31,7 @@ export class FaultyFile {
   #changes: Change[] = []
   /** How many changes there were before the first of `#changes`. */
   #settled = 0
-  /** The ranges that read as zeros from the disk whatever is written to them, until the file is truncated. */
+  /** The ranges that read as zeros from the disk whatever is written to them, until a truncation or a reboot. */
   #unwritten: Array<readonly [from: number, end: number]> = []
   /** Whether the kernel has failed to write pages in the background, which the next sync reports. */
   hasUnreportedError = false
@@ -46,10 +46,12 @@ export class FaultyFile {
     return this.#settled + this.#changes.length
   }
 
-  /** The lowest position of a write that no sync has covered; Infinity if there is none. */
+  /** The lowest position of a write that no sync has covered and no truncation removed; Infinity if there is none. */
   get unsyncedFrom (): number {
-    const unsynced = this.#changes.filter(({ isDurable }) => isDurable !== true)
-    return Math.min(...unsynced.map(change => 'size' in change ? Infinity : change.position))
+    return this.#changes.reduce((from, change) => {
+      if ('size' in change) return from < change.size ? from : Infinity
+      return change.isDurable === true ? from : Math.min(from, change.position)
+    }, Infinity)
   }
 
   write (bytes: Uint8Array, position: number): void {
@@ -86,11 +88,12 @@ export class FaultyFile {
 
   /** Evicts the clean pages, so that reads see what the disk holds, and the changes that wait for a sync. */
   dropCleanPages (): void {
-    this.current = copyOf(this.#durable!)
+    const durable = this.#durable!
     for (const [from, end] of this.#unwritten) {
-      const bytes = Math.min(end, this.current.size) - from
-      if (bytes > 0) this.current.write(new Uint8Array(bytes), from)
+      const bytes = Math.min(end, durable.size) - from
+      if (bytes > 0) durable.write(new Uint8Array(bytes), from)
     }
+    this.current = copyOf(durable)
     for (const change of this.#changes) apply(this.current, change)
   }
 
@@ -117,5 +120,6 @@ export class FaultyFile {
     this.#take(this.lastChange)
     this.hasUnreportedError = false
     this.dropCleanPages()
+    this.#unwritten = []
   }
 }

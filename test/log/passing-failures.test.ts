@@ -133,6 +133,16 @@ for (const flush of ['interval', 'os'] as const) {
     t.equal(await machine.reboot(), 5)
   })
 
+  t.test(`${flush}: a loss that no file shows is noticed by the error of the next sync`, async t => {
+    const machine = await new Machine(flush).open()
+    await machine.write(5)
+    machine.disk.failWriteback()
+    machine.disk = machine.disk.kill()
+    machine.disk.dropFailedPages()
+    await t.rejects(machine.open(), { code: 'EIO' })
+    t.same((await machine.open()).losses, [undefined])
+  })
+
   t.test(`${flush}: a snapshot that is restored on the same boot is a power loss`, async t => {
     for (let seed = 1; seed <= 20; seed++) {
       const machine = await new Machine(flush, seededRandom(seed)).open()

@@ -238,7 +238,8 @@ for (
       await host.settle(() => left <= 0)
       let next = disk
       if (end === 'fail') {
-        if (!host.events.includes('broken')) await host.waitFor('broken')
+        // The checkpoint's sync is repeated, so the reset survives that failure.
+        await host.settle(() => host.events.includes('broken') || host.events.includes('truncated'))
         disk.fault = undefined
         await host.log.close()
       } else next = end === 'kill' ? disk.kill() : disk.crash()

@@ -5,7 +5,7 @@ import { PlainRows, type Step } from './pending-view.ts'
 /** Times are of the world. */
 export interface TimedStep extends Step {
   readonly appendedMs: number
-  /** When its leader appended the first batch of its term. */
+  /** When its leader was elected. */
   readonly electedMs: number
 }
 
@@ -27,11 +27,15 @@ export class CommittedSteps {
 
   /** Call it for each batch that any replica appends. The leader is the first to do so. */
   appended (group: GroupView, { term, base }: Entry): void {
+    this.elected(group, term)
+    const { appendedMs } = this.#of(group).terms.get(term)!
+    if (!appendedMs.has(base)) appendedMs.set(base, this.#nowMs())
+  }
+
+  /** Call it when a replica takes the lead. An only voter appends nothing at that moment. */
+  elected (group: GroupView, term: number): void {
     const { terms } = this.#of(group)
-    const nowMs = this.#nowMs()
-    if (!terms.has(term)) terms.set(term, { electedMs: nowMs, appendedMs: new Map() })
-    const { appendedMs } = terms.get(term)!
-    if (!appendedMs.has(base)) appendedMs.set(base, nowMs)
+    if (!terms.has(term)) terms.set(term, { electedMs: this.#nowMs(), appendedMs: new Map() })
   }
 
   /** Reports the steps that were committed since the last call, and returns the rows after them. */

@@ -525,6 +525,7 @@ export class Watch {
     }
     this.#steps?.follow(view.group)
     const takesLead = view.role === 'leader' && role !== 'leader'
+    if (takesLead) this.#steps?.elected(view.group, view.term)
     if (takesLead) view.group.transferred = false
     // What was cut off is out of the state, too, as soon as the log takes something again.
     if (takesLead || (replica.log.rejection === undefined && this.#cut.delete(view))) this.#tellState(view, replica)

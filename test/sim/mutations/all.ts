@@ -16,7 +16,6 @@ import { keepCutProducers, keepCutTermAtStart, keepCutTerms } from './forget-on-
 import { endReservationsEarly, forgetNumbers } from './jobs.ts'
 import { diskFailures } from './disk-failures.ts'
 import { journal } from './journal.ts'
-import { keepCutDeletions, keepOwnDeletions } from './keep-cut-deletions.ts'
 import { ignoreLease } from './ignore-lease.ts'
 import type { Mutation } from './mutation.ts'
 import { normalOperation } from './normal-operation.ts'
@@ -83,8 +82,6 @@ export const mutations: readonly Mutation[] = [
   promoteWithAmnesia,
   resetWithUncommitted,
   trustOldMetadata,
-  keepCutDeletions,
-  keepOwnDeletions,
   forgetSlots,
   forgetRollback,
   showHiddenBatches,

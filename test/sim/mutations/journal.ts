@@ -75,6 +75,7 @@ const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
         const { ticket } = files
         if (!files.isSuspect) return truth.call(this, message, out)
         files.ticket = undefined
+        files.written = files.synced
         const event = truth.call(this, message, out)
         files.ticket = ticket
         return event

@@ -1,26 +1,24 @@
 /** What was written is taken for synced. */
 import { HardStateStore } from '../../../src/disk/hard-state-store.ts'
 import { LogFiles } from '../../../src/log/log-files.ts'
-import { Log } from '../../../src/log/log.ts'
+import { SegmentSyncs } from '../../../src/log/segment-syncs.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const trustUnsynced: Mutation = {
   name: 'trust-unsynced',
   bug: 'after a loss of power a log is trusted as far as it was written, not as far as it was synced',
   model: 'log',
-  inject: () =>
-    override(
-      Log,
-      'open',
-      truth => (options, replay) => truth.call(Log, { ...options, bootId: 'the only boot' }, replay)
-    )
+  inject: () => override(LogFiles.prototype, 'state', truth =>
+    function (this: LogFiles, ...starts) {
+      return { ...truth.apply(this, starts), durable: this.written }
+    })
 }
 
 export const keepFailedFile: Mutation = {
   name: 'keep-failed-file',
-  bug: 'a log goes on in the file whose sync has failed',
+  bug: 'recovery writes into the file whose sync has failed, instead of replacing it',
   model: 'log',
-  inject: () => override(LogFiles.prototype, 'repair', () => LogFiles.prototype.clear)
+  inject: () => override(SegmentSyncs.prototype, 'replaceSuspects', () => async () => undefined)
 }
 
 export const loseVoteInRewrite: Mutation = {
