@@ -1,6 +1,6 @@
 /**
  * Brokers of two versions side by side, each a process: a cluster that works all the time is upgraded, broker by
- * broker, and never goes back. The old brokers are those of the last release. The next ones are today's, with one more
+ * broker, and never goes back. The old brokers are those of release 50de253. The next ones are today's, with one more
  * version of the protocol and one more feature level, so that both are always seen to change.
  */
 import t from 'tap'

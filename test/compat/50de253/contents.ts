@@ -4,22 +4,9 @@ import type { ConsumedMessage, RingMQ } from '../../../src/index.ts'
 import { describeTransactions } from '../../../src/protocol/apis/describe-transactions.ts'
 import { offsetFetch } from '../../../src/protocol/apis/offset-fetch.ts'
 import type { ClusterClient } from '../../cluster/cluster-client.ts'
+import { type Contents, type Holds, prefixes } from '../kit/copies.ts'
+import type { Clients } from '../kit/installation.ts'
 import type { JobIds } from './jobs.ts'
-
-/**
- * The release stored everything twice, each time under another prefix of all names, and was restarted in between.
- * The early copy is in snapshots and files of rows; the late one is replayed from the logs.
- */
-export const prefixes = ['early', 'late'] as const
-export type Prefix = typeof prefixes[number]
-
-export const brokerFlags = ['--threads', '1', '--log-segment-bytes', '1024', '--log-index-interval-bytes', '256']
-
-export interface Clients {
-  readonly sdk: RingMQ
-  /** For what an SDK cannot take over from another process: memberships, sequences and open transactions. */
-  readonly raw: ClusterClient
-}
 
 export interface ProducerIdentity { readonly producerId: number, readonly producerEpoch: number }
 
@@ -35,12 +22,6 @@ export interface Handles {
   /** The offsets of the messages that their topics remember. */
   readonly firstCopies: Readonly<Record<'id' | 'content', number>>
   readonly jobs: JobIds
-}
-
-export interface Holds {
-  readonly writtenAtMs: number
-  readonly handles: Readonly<Record<Prefix, Handles>>
-  readonly contents: { readonly groups: object, readonly [part: string]: unknown }
 }
 
 /** Every message that a reader can get now. */
@@ -66,11 +47,15 @@ export async function readOffsets (raw: ClusterClient, groupId: string): Promise
     `${name}/${index} ${committedOffset} ${metadata ?? ''}`.trim())).sort()
 }
 
-/** Plain data, which names its fields one by one: later versions may return more of them. */
-export async function readContents (clients: Clients, handles: Holds['handles']): Promise<Holds['contents']> {
-  const { sdk, raw } = clients
+/**
+ * Plain data, which names its fields one by one: later versions may return more of them.
+ * @param omitted  matches the topics to leave out
+ */
+export async function readContents (
+  { sdk, raw }: Clients, handles: Holds<Handles>['handles'], omitted = /^__/
+): Promise<Contents> {
   const admin = sdk.admin()
-  const topics = (await admin.listTopics()).map(({ name }) => name).filter(name => !name.startsWith('__'))
+  const topics = (await admin.listTopics()).map(({ name }) => name).filter(name => !omitted.test(name))
   const groups = (await admin.listGroups()).map(({ id }) => id)
   const transactions = prefixes.flatMap(prefix => ['finished', 'open', 'abandoned'].map(name => `${prefix}-${name}`))
   const pending = prefixes.flatMap(prefix => Object.values(handles[prefix].pending))

@@ -1,6 +1,5 @@
 /** One copy of everything that a broker can store, written through the release's own SDK wherever that can do it. */
 import { assignmentBytes, subscriptionBytes } from '../../../src/client/consumer/assignment.ts'
-import type { JobStorage } from '../../../src/jobs/index.ts'
 import { addOffsetsToTxn } from '../../../src/protocol/apis/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../src/protocol/apis/add-partitions-to-txn.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
@@ -12,21 +11,26 @@ import { syncGroup } from '../../../src/protocol/apis/sync-group.ts'
 import { txnOffsetCommit } from '../../../src/protocol/apis/txn-offset-commit.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { until } from '../../until.ts'
-import type { Clients, Handles, Prefix, ProducerIdentity } from './contents.ts'
+import type { Prefix } from '../kit/copies.ts'
+import type { Clients } from '../kit/installation.ts'
+import { firstPartition, isAccepted } from '../kit/offsets.ts'
+import type { Handles, ProducerIdentity } from './contents.ts'
 import { dayMs, storeJobs } from './jobs.ts'
 
 /** The longest that a broker allows. They must last for the rest of the writing, and for the test. */
-const transactionTimeoutMs = 15 * 60_000
+export const transactionTimeoutMs = 15 * 60_000
 const sessionTimeoutMs = 30 * 60_000
 const inADay = { 'ringmq-delay-ms': String(dayMs) }
 
 export const retryPolicy = { maxRetries: 1, initialDelay: '1d', maxDelay: '1d' } as const
 
-export const isAccepted = <T extends { readonly errorCode: number }>(answer: T): T | undefined =>
-  answer.errorCode === 0 ? answer : undefined
-const firstPartition = <T extends { readonly errorCode: number }>(
-  { topics }: { readonly topics: ReadonlyArray<{ readonly partitions: readonly T[] }> }
-): T | undefined => isAccepted(topics[0]!.partitions[0]!)
+/** Creates a topic with a replica on every broker. @returns its name */
+export async function createTopic (
+  { sdk, options }: Clients, name: string, config: Record<string, string> = {}, partitions = 1
+): Promise<string> {
+  await sdk.admin().createTopic({ name, partitions, replicas: options.brokers.length, config })
+  return name
+}
 
 /** Sends a batch of an idempotent producer to `PREFIX-orders`. @returns its offset */
 export async function sendInSequence (
@@ -40,15 +44,13 @@ export async function sendInSequence (
 export class Store {
   readonly #clients: Clients
   readonly #prefix: Prefix
-  readonly #replicas: number
 
-  constructor (clients: Clients, prefix: Prefix, replicas: number) {
+  constructor (clients: Clients, prefix: Prefix) {
     this.#clients = clients
     this.#prefix = prefix
-    this.#replicas = replicas
   }
 
-  async everything (jobs: JobStorage): Promise<Handles> {
+  async everything (): Promise<Handles> {
     const idempotent = await this.#messages()
     const member = await this.#groups()
     const transactions = await this.#transactions()
@@ -56,7 +58,7 @@ export class Store {
     await this.#failedMessages()
     const slots = await this.#orderedMessages()
     const firstCopies = { id: await this.#deduplicated('id'), content: await this.#deduplicated('content') }
-    return { idempotent, member, transactions, pending, slots, firstCopies, jobs: await this.#jobs(jobs) }
+    return { idempotent, member, transactions, pending, slots, firstCopies, jobs: await this.#jobs() }
   }
 
   #name (name: string): string {
@@ -64,9 +66,7 @@ export class Store {
   }
 
   async #topic (shortName: string, config: Record<string, string> = {}, partitions = 1): Promise<string> {
-    const name = this.#name(shortName)
-    await this.#clients.sdk.admin().createTopic({ name, partitions, replicas: this.#replicas, config })
-    return name
+    return await createTopic(this.#clients, this.#name(shortName), config, partitions)
   }
 
   /** Every codec, several segments, and a log whose start was deleted. */
@@ -101,11 +101,16 @@ export class Store {
 
     const group = { groupId: this.#name('shipping'), groupInstanceId: 'instance-1' }
     const protocols = [{ name: 'range', metadata: subscriptionBytes([topic]) }]
-    const { memberId, generationId } = await raw.ask(joinGroup, 5, {
-      ...group, memberId: '', sessionTimeoutMs, rebalanceTimeoutMs: 60_000, protocolType: 'consumer', protocols
-    }, isAccepted)
-    const assignments = [{ memberId, assignment: assignmentBytes([{ topic, partitions: [0, 1] }]) }]
-    await raw.ask(syncGroup, 3, { ...group, memberId, generationId, assignments }, isAccepted)
+    const join = async (): Promise<Handles['member']> => {
+      const { memberId, generationId } = await raw.ask(joinGroup, 5, {
+        ...group, memberId: '', sessionTimeoutMs, rebalanceTimeoutMs: 60_000, protocolType: 'consumer', protocols
+      }, isAccepted)
+      const assignments = [{ memberId, assignment: assignmentBytes([{ topic, partitions: [0, 1] }]) }]
+      await raw.ask(syncGroup, 3, { ...group, memberId, generationId, assignments }, isAccepted, 5000)
+      return { memberId, generationId }
+    }
+    // A change of the coordinator between the two requests begins a new rebalance.
+    const { memberId, generationId } = await join().catch(join)
     const topics = [{ name: topic, partitions: [{ index: 0, committedOffset: 3, committedMetadata: 'a note' }] }]
     const member = { ...group, memberId, generationIdOrMemberEpoch: generationId }
     await raw.ask(offsetCommit, 7, { ...member, topics }, firstPartition)
@@ -221,8 +226,8 @@ export class Store {
     return offset
   }
 
-  async #jobs (storage: JobStorage): Promise<Handles['jobs']> {
-    const tube = this.#name('paused')
+  async #jobs (): Promise<Handles['jobs']> {
+    const [storage, tube] = [this.#clients.jobs, this.#name('paused')]
     await storage.put([{ topic: tube, body: Buffer.from('waits'), priority: 0, delayMs: 0, ttrMs: 60_000 }])
     await this.#clients.raw.ask(jobTubes, 0, { tube, pauseMs: dayMs }, isAccepted)
     return await storeJobs(storage, this.#name('mail'))

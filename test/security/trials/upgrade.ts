@@ -1,5 +1,5 @@
 /**
- * A cluster of the last release is upgraded and secured under load, and then gets a new certificate and a new cluster
+ * A cluster of release 50de253 is upgraded and secured under load, and then gets a new certificate and a new cluster
  * secret. Every step is one that an operator takes: a command, a restart, or a copy of the brokers' folder.
  */
 import { X509Certificate } from 'node:crypto'

@@ -1,0 +1,119 @@
+/**
+ * A release stores everything twice, each time under another prefix of all names, and is restarted in between. The
+ * early copy is in snapshots and files of rows; the late one is replayed from the logs.
+ *
+ * Today's brokers first run at the date of the writing, where clients go on with what they had begun, and then two days
+ * later, when all that waited is due.
+ */
+import { globSync } from 'node:fs'
+import type { Test } from 'tap'
+import { sleep } from '../../cluster/cluster-client.ts'
+import { until } from '../../until.ts'
+import { setDate } from '../shifted-date.ts'
+import { type Clients, importPackage, type Installation } from './installation.ts'
+import { longSilence, type Threshold, withThresholds } from './thresholds.ts'
+
+export const prefixes = ['early', 'late'] as const
+export type Prefix = typeof prefixes[number]
+
+export interface Contents { readonly groups: object, readonly [part: string]: unknown }
+
+/** The notes beside a release's folders. */
+export interface Holds<Handles> {
+  readonly writtenAtMs: number
+  /** What the brokers chose while each copy was stored, and what clients need to go on with it. */
+  readonly handles: Readonly<Record<Prefix, Handles>>
+  /** What the release's own clients saw. */
+  readonly contents: Contents
+}
+
+type ReadContents<Handles> = (clients: Clients, handles: Holds<Handles>['handles']) => Promise<Contents>
+
+/** One of the two copies, in running brokers. */
+export interface Copy<Handles> extends Clients {
+  readonly prefix: Prefix
+  readonly handles: Handles
+}
+export type Checks<Handles> = Readonly<Record<string, (t: Test, copy: Copy<Handles>) => Promise<void>>>
+
+export interface Writing<Handles> {
+  /** The release's checkout. */
+  readonly root: string
+  /** They make the release write at once the files that it otherwise writes only for a large log. */
+  readonly thresholds: readonly Threshold[]
+  readonly store: (clients: Clients, prefix: Prefix) => Promise<Handles>
+  readonly readContents: ReadContents<Handles>
+}
+
+/** Brokers write snapshots and files of aborted transactions in rounds of a second. */
+const snapshotsMs = 5000
+/** On a busy machine, the usual timeouts cause elections that fail the writing. */
+const longTimeouts = { RINGMQ_RAFT_RTT_MILLISECOND: '400', RINGMQ_BROKER_SESSION_TIMEOUT: '60s' }
+const twoDaysMs = 2 * 86_400_000
+
+/** Starts the release's brokers and stores both copies. The brokers go on running. */
+export async function storeCopies<Handles> (
+  t: Test, brokers: Installation, { root, thresholds, store, readContents }: Writing<Handles>
+): Promise<Holds<Handles>> {
+  const [release, roots] = [await importPackage(root), brokers.cluster.nodes.map(() => root)]
+  const storeCopy = async (prefix: Prefix, thresholds: readonly Threshold[], env = {}): Promise<Handles> => {
+    await brokers.start({ roots, env: { ...env, ...longTimeouts, ...withThresholds([longSilence, ...thresholds]) } })
+    await using clients = await brokers.connect(release)
+    return await store(clients, prefix)
+  }
+  const early = await storeCopy('early', thresholds, { RINGMQ_RAFT_SNAPSHOT_ENTRIES: '5' })
+  await sleep(snapshotsMs)
+  await brokers.stop()
+  for (const ending of ['rows', 'aborted']) t.ok(globSync(`**/*.${ending}`, { cwd: brokers.folder }).length > 0, ending)
+
+  const handles = { early, late: await storeCopy('late', []) }
+  await using clients = await brokers.connect(release)
+  const contents = await readContents(clients, handles)
+  return { writtenAtMs: Date.now(), handles, contents }
+}
+
+/** For each of the two runs, the checkouts of the brokers that are not today's, by index. */
+export type Roots = readonly [string[], string[]]
+
+export interface Reading<Handles> {
+  readonly holds: Holds<Handles>
+  readonly readContents: ReadContents<Handles>
+  readonly atOnce: Checks<Handles>
+  readonly twoDaysLater: Checks<Handles>
+  readonly roots?: Roots | undefined
+}
+
+/** Runs brokers whose folders hold both copies, at both dates. */
+export async function checkCopies<Handles> (
+  t: Test, brokers: Installation, { holds, readContents, atOnce, twoDaysLater, roots }: Reading<Handles>
+): Promise<void> {
+  const start = async (t: Test, ageMs: number, roots: string[] | undefined): Promise<Clients> => {
+    await brokers.start({ env: setDate(holds.writtenAtMs + ageMs), roots })
+    const clients = await brokers.connect()
+    t.teardown(clients[Symbol.asyncDispose])
+    return clients
+  }
+  /** The checks use different topics and groups, so they run at the same time. */
+  const check = (t: Test, checks: Checks<Handles>, clients: Clients): void => {
+    t.jobs = prefixes.length * Object.keys(checks).length
+    for (const prefix of prefixes) {
+      for (const [name, run] of Object.entries(checks)) {
+        t.test(`${prefix}: ${name}`, async t => await run(t, { ...clients, prefix, handles: holds.handles[prefix] }))
+      }
+    }
+  }
+
+  await t.test('a minute later', async t => {
+    const clients = await start(t, 60_000, roots?.[0])
+    let contents = holds.contents
+    // As in Kafka, the list of groups leaves out those whose partition is between two leaders.
+    await until(async () => {
+      contents = await readContents(clients, holds.handles)
+      return Object.keys(holds.contents.groups).every(group => group in contents.groups)
+    }, 'all groups are listed')
+    t.strictSame(contents, holds.contents, 'all is as the release saw it')
+    check(t, atOnce, clients)
+  })
+  await brokers.stop()
+  await t.test('two days later', async t => check(t, twoDaysLater, await start(t, twoDaysMs + 60_000, roots?.[1])))
+}

@@ -1,0 +1,32 @@
+/**
+ * Changes thresholds of a broker that no setting reaches, so that a small folder or a short test shows what otherwise
+ * takes megabytes or minutes. The broker's process loads this module first, and it edits the source as that is loaded.
+ */
+import { registerHooks } from 'node:module'
+
+export type Threshold = readonly [file: string, usual: string, changed: string]
+
+export const quickRetention: Threshold = ['/src/actors/partition/maintenance.ts', 'checkMs: 30_000', 'checkMs: 1000']
+
+/** On a busy machine, brokers would otherwise take each other for dead. No setting of the releases changes this. */
+export const longSilence: Threshold = ['/liveness.ts', 'silentMsMax = 500', 'silentMsMax = 10_000']
+
+const variable = 'TEST_THRESHOLDS'
+
+/** Returns the environment of a broker with these thresholds. */
+export const withThresholds = (thresholds: readonly Threshold[]): Record<string, string> =>
+  ({ [variable]: JSON.stringify(thresholds), NODE_OPTIONS: `--import ${import.meta.url}` })
+
+if (process.env[variable] !== undefined) {
+  const thresholds = JSON.parse(process.env[variable]) as Threshold[]
+  registerHooks({
+    load (url, context, nextLoad) {
+      const loaded = nextLoad(url, context)
+      const [, usual, changed] = thresholds.find(([file]) => url.endsWith(file)) ?? []
+      if (usual === undefined) return loaded
+      const source = String(loaded.source)
+      if (!source.includes(usual)) throw new Error(`${url} does not contain ${usual}`)
+      return { ...loaded, source: source.replace(usual, changed!) }
+    }
+  })
+}
