@@ -27,6 +27,13 @@ export interface ProduceOptions {
 /** Which messages of transactions a consumer gets, by Kafka's names. */
 export type Isolation = 'read_committed' | 'read_uncommitted'
 
+/** How a member reads, where a check needs something other than its driver's defaults. */
+export interface Reading {
+  readonly isolation: Isolation
+  /** Kafka's `auto.offset.reset`. A client that lacks `none` takes `latest`. */
+  readonly reset: 'latest' | 'none'
+}
+
 export interface Client {
   readonly name: string
   /**
@@ -50,8 +57,11 @@ export interface Client {
    * isolation that it has by default.
    */
   consume(target: Target, count: number, isolation?: Isolation): Promise<Sample[]>
-  /** Starts a member that reads the topic from the beginning where nothing is committed. */
-  join?(target: Target, group: string): Promise<Member>
+  /**
+   * Starts a member that reads the topic from the beginning where nothing is committed.
+   * @param reading  only the drivers of Java, confluent-kafka, franz-go and kafkajs use it
+   */
+  join?(target: Target, group: string, reading?: Reading): Promise<Member>
   /** Sends a text file, one record a line. */
   produceFile?(target: Target, path: string): Promise<void>
   /** Writes the values of the first `count` records to a file, one a line. */
@@ -102,6 +112,8 @@ export class Member {
   assigned: number[] = []
   /** What it was given, as `partition-offset`. */
   readonly received = new Set<string>()
+  /** The same with repeats, and with `assigned` for each change of its partitions. */
+  readonly history: string[] = []
   /** Acknowledged commits: the offset to go on from, by partition. Some clients do not tell their users. */
   readonly committed = new Map<number, number>()
   failure: Error | undefined
@@ -114,6 +126,7 @@ export class Member {
 
   take (partition: number, offset: number): void {
     this.received.add(`${partition}-${offset}`)
+    this.history.push(`${partition}-${offset}`)
     this.onChange?.()
   }
 
@@ -124,6 +137,7 @@ export class Member {
 
   assign (partitions: readonly number[]): void {
     this.assigned = partitions.toSorted((a, b) => a - b)
+    this.history.push('assigned')
     this.onChange?.()
   }
 

@@ -4,7 +4,7 @@ import { peersRoot } from '../../bench/harness.ts'
 import { runProgram } from '../../bench/process-stats.ts'
 import { ProcessProducer } from './client-process.ts'
 import type { Client } from './client.ts'
-import { fromJsonLines, memberProcess, readEvents, runOnFiles, toJsonLines } from './line-process.ts'
+import { fromJsonLines, memberProcess, readEvents, readingVariables, runOnFiles, toJsonLines } from './line-process.ts'
 import { loginVariable, mechanisms } from './login.ts'
 
 const source = join(import.meta.dirname, 'go')
@@ -47,11 +47,11 @@ function goClient (name: string, folder: string): Client {
       return fromJsonLines(stdout)
     },
 
-    async join ({ broker, topic, login }, group) {
+    async join ({ broker, topic, login }, group, reading) {
       return memberProcess({
         command: program,
         args: ['member', broker, topic, group],
-        env: loginVariable(login),
+        env: { ...loginVariable(login), ...readingVariables(reading) },
         leave: 'end-of-input',
         read: readEvents
       })

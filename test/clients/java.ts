@@ -16,6 +16,8 @@ export const quickCompiler = '-XX:TieredStopAtLevel=1'
 const nullText = '(null)'
 /** Of the programs in ./java. */
 const classes = join(peersRoot, 'clients', 'java')
+/** VerifiableConsumer has no flag for the isolation level. */
+const readCommitted = join(import.meta.dirname, 'java', 'read-committed.properties')
 export const olderJavaVersion = '3.9.1'
 const olderJar = join(peersRoot, 'clients', 'java-3', `kafka-clients-${olderJavaVersion}.jar`)
 
@@ -76,12 +78,12 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
     return stdout.split('\n').filter(line => line !== '').map(readRecord)
   },
 
-  async join ({ broker, topic, login }: Target, group): Promise<Member> {
+  async join ({ broker, topic, login }: Target, group, reading): Promise<Member> {
     return memberProcess({
       command: 'java',
       args: [
         '-Xmx256m',
-        ...loginFlags(login),
+        ...reading === undefined ? loginFlags(login) : [quickCompiler, '-XX:+UseSerialGC'],
         '-cp',
         [...classpath, await kafkaClasspath()].join(':'),
         'org.apache.kafka.tools.VerifiableConsumer',
@@ -94,7 +96,8 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
         '--group-protocol',
         'classic',
         '--reset-policy',
-        'earliest',
+        reading?.reset ?? 'earliest',
+        ...reading?.isolation === 'read_committed' ? ['--command-config', readCommitted] : [],
         '--session-timeout',
         '10000',
         '--verbose',

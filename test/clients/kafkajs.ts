@@ -73,13 +73,14 @@ export const kafkaJs: Client = {
     return samples
   },
 
-  async join ({ broker, topic, login }, groupId) {
+  async join ({ broker, topic, login }, groupId, reading) {
     const consumer = quietKafka(broker, security(login)).consumer({
       groupId,
       sessionTimeout: 10_000,
       heartbeatInterval: 500,
       rebalanceTimeout: 20_000,
-      maxWaitTimeInMs: 200
+      maxWaitTimeInMs: 200,
+      readUncommitted: reading?.isolation === 'read_uncommitted'
     })
     const member = new Member(async () => await consumer.disconnect())
     consumer.on('consumer.group_join', ({ payload }) => member.assign(payload.memberAssignment[topic] ?? []))
@@ -93,7 +94,7 @@ export const kafkaJs: Client = {
       if (!payload.restart) member.fail(payload.error)
     })
     await consumer.connect()
-    await consumer.subscribe({ topic, fromBeginning: true })
+    await consumer.subscribe({ topic, fromBeginning: reading === undefined })
     await consumer.run({
       eachMessage: async ({ partition, message }) => member.take(partition, Number(message.offset))
     })

@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { adopt } from '../../bench/process-stats.ts'
-import { Member, type Sample } from './client.ts'
+import { Member, type Reading, type Sample } from './client.ts'
 
 export interface MemberProcess {
   readonly command: string
@@ -63,6 +63,10 @@ export function readEvents (line: string, member: Member): void {
   else if (event.committed !== undefined) member.commit(event.partition!, event.committed)
   else member.take(event.partition!, event.offset!)
 }
+
+/** Passes a member's settings to the programs in this folder. */
+export const readingVariables = (reading: Reading | undefined): Record<string, string> =>
+  reading === undefined ? {} : { CLIENT_ISOLATION: reading.isolation, CLIENT_RESET: reading.reset }
 
 export function toJsonLines (samples: readonly Sample[]): string {
   return samples.map(({ key, value, headers }) => `${JSON.stringify({ key, value, headers })}\n`).join('')

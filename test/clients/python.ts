@@ -6,7 +6,7 @@ import { peersRoot } from '../../bench/harness.ts'
 import { runProgram } from '../../bench/process-stats.ts'
 import { ProcessProducer } from './client-process.ts'
 import type { Client, Target } from './client.ts'
-import { fromJsonLines, memberProcess, readEvents, toJsonLines } from './line-process.ts'
+import { fromJsonLines, memberProcess, readEvents, readingVariables, toJsonLines } from './line-process.ts'
 import { librdkafkaSettings } from './login-settings.ts'
 import { type Login, loginVariable, mechanisms } from './login.ts'
 
@@ -59,11 +59,11 @@ function pythonClient (name: string, program: string): Client {
       return fromJsonLines(stdout)
     },
 
-    async join ({ broker, topic, login }, group) {
+    async join ({ broker, topic, login }, group, reading) {
       return memberProcess({
         command: interpreter,
         args: command('member', broker, topic, group),
-        env: envFor(login),
+        env: { ...envFor(login), ...readingVariables(reading) },
         leave: 'end-of-input',
         read: readEvents
       })

@@ -46,9 +46,10 @@ def member(broker, topic, group):
             if place.error is None and place.offset >= 0:
                 lines.print_committed(place.partition, place.offset)
 
-    consumer = Consumer({"bootstrap.servers": broker, "group.id": group, "auto.offset.reset": "earliest", "session.timeout.ms": 10000,
+    reset = os.environ.get("CLIENT_RESET", "earliest").replace("none", "error")
+    consumer = Consumer({"bootstrap.servers": broker, "group.id": group, "auto.offset.reset": reset, "session.timeout.ms": 10000,
                          "heartbeat.interval.ms": 500, "auto.commit.interval.ms": 100, "fetch.wait.max.ms": 200, "on_commit": committed,
-                         **SECURITY})
+                         "isolation.level": os.environ.get("CLIENT_ISOLATION", "read_committed"), **SECURITY})
     consumer.subscribe([topic], on_assign=lambda _, assigned: lines.print_assigned(each.partition for each in assigned),
                        on_revoke=lambda _, revoked: lines.print_assigned([]))
     while not stop.is_set():

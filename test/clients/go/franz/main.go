@@ -20,6 +20,16 @@ var codecs = map[string]kgo.CompressionCodec{
 	"lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
 }
 
+// resets has the values of the variable CLIENT_RESET.
+var resets = map[string]kgo.Offset{"": kgo.NewOffset().AtStart(), "latest": kgo.NewOffset().AtEnd(), "none": kgo.NoResetOffset()}
+
+func isolation(committedOnly bool) kgo.Opt {
+	if committedOnly {
+		return kgo.FetchIsolationLevel(kgo.ReadCommitted())
+	}
+	return kgo.FetchIsolationLevel(kgo.ReadUncommitted())
+}
+
 func main() { lines.Main(franz{}) }
 
 func (franz) Produce(ctx context.Context, brokers []string, topic, codec string, next func() (*lines.Record, error)) error {
@@ -47,11 +57,7 @@ func (franz) Produce(ctx context.Context, brokers []string, topic, codec string,
 
 func (franz) Consume(ctx context.Context, brokers []string, topic string, count int, committedOnly bool, each func(*lines.Record) error) error {
 	start := map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}
-	isolation := kgo.ReadUncommitted()
-	if committedOnly {
-		isolation = kgo.ReadCommitted()
-	}
-	client, err := newClient(kgo.SeedBrokers(brokers...), kgo.ConsumePartitions(start), kgo.FetchIsolationLevel(isolation))
+	client, err := newClient(kgo.SeedBrokers(brokers...), kgo.ConsumePartitions(start), isolation(committedOnly))
 	if err != nil {
 		return err
 	}
@@ -89,7 +95,8 @@ func (franz) Member(ctx context.Context, brokers []string, topic, group string, 
 		}
 	}
 	client, err := newClient(kgo.SeedBrokers(brokers...), kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic),
-		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.AutoCommitInterval(100*time.Millisecond), kgo.AutoCommitCallback(committed),
+		kgo.ConsumeResetOffset(resets[os.Getenv("CLIENT_RESET")]), isolation(os.Getenv("CLIENT_ISOLATION") == "read_committed"),
+		kgo.AutoCommitInterval(100*time.Millisecond), kgo.AutoCommitCallback(committed),
 		kgo.SessionTimeout(10*time.Second), kgo.HeartbeatInterval(500*time.Millisecond), kgo.FetchMaxWait(200*time.Millisecond),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
 			events.Assigned(partitions[topic])

@@ -1,0 +1,24 @@
+/**
+ * The rolling upgrade with consumers of Java, librdkafka, franz-go, kafkajs and both SDKs. Four rounds cover all
+ * variants.
+ *
+ * `npm run test:upgrade -- [--rounds 0,1,2,3] [--short]`
+ */
+import { parseArgs } from 'node:util'
+import t from 'tap'
+import { clients } from '../clients.ts'
+import { upgradeTrial } from './trial.ts'
+
+const { values } = parseArgs({
+  options: { rounds: { type: 'string', default: '0,1,2,3' }, short: { type: 'boolean', default: false } }
+})
+if (!/^\d+(,\d+)*$/.test(values.rounds)) throw new Error(`--rounds ${values.rounds}: it must be a list such as 0,1`)
+const rounds = values.rounds.split(',').map(Number)
+const chosen = clients.filter(({ name }) => ['java', 'confluent-kafka', 'franz-go', 'kafkajs'].includes(name))
+
+const timeout = 1_800_000
+t.setTimeout(rounds.length * timeout)
+await Promise.all(chosen.map(async client => await client.prepare()))
+for (const round of rounds) {
+  await t.test(`round ${round}`, { timeout }, t => upgradeTrial(t, { clients: chosen, round, isShort: values.short }))
+}
