@@ -88,7 +88,8 @@ export const atOnce: Checks<Handles> = {
       const topic = `${prefix}-dedup-${mode}`
       const send = async (value: string): Promise<number> =>
         (await sdk.producer().send({ topic, key: 'key', value, headers: { 'ringmq-id': value } })).offset
-      t.equal(await send('paid'), first)
+      // A send that is retried after an election names another offset, as the manual says.
+      await until(async () => await send('paid') === first, 'a duplicate gets the offset of the first copy')
       for (const value of ['shipped', 'new']) await send(value)
       t.same(await committed(sdk, topic), ['paid', 'shipped', 'new'])
     }

@@ -88,7 +88,8 @@ export async function checkCopies<Handles> (
   t: Test, brokers: Installation, { holds, readContents, atOnce, twoDaysLater, roots }: Reading<Handles>
 ): Promise<void> {
   const start = async (t: Test, ageMs: number, roots: string[] | undefined): Promise<Clients> => {
-    await brokers.start({ env: setDate(holds.writtenAtMs + ageMs), roots })
+    // With the usual timeout, a busy machine spends most of the test in elections.
+    await brokers.start({ env: { ...setDate(holds.writtenAtMs + ageMs), RINGMQ_RAFT_ELECTION_RTT: '30' }, roots })
     const clients = await brokers.connect()
     t.teardown(clients[Symbol.asyncDispose])
     return clients
