@@ -2,7 +2,10 @@
 import kafkajs, { type Kafka } from 'kafkajs'
 import t from 'tap'
 import type { Broker } from '../../src/index.ts'
+import { apis } from '../../src/protocol/apis.ts'
+import { until } from '../until.ts'
 import { openBroker } from './kit.ts'
+import { RawClient } from './raw-client.ts'
 
 t.setTimeout(300_000)
 
@@ -86,4 +89,21 @@ t.test("the broker's settings limit the timeouts of transactions and sessions", 
   await consumer.run({ eachMessage: async () => {} })
   t.match(await consumer.describeGroup(), { state: 'Stable' })
   await consumer.disconnect()
+})
+
+t.test('an older connection can initialize an idle id, unless its client has abandoned it', async t => {
+  const { address } = await openBroker(t)
+  const connect = async (): Promise<RawClient> => {
+    const client = await RawClient.connect(address)
+    t.teardown(() => client.close())
+    await until(async () => (await client.call(apis.findCoordinator, 2, { key: 'sink', keyType: 1 })).errorCode === 0)
+    return client
+  }
+  const initialize = async (client: RawClient): Promise<number> =>
+    (await client.call(apis.initProducerId, 4, { transactionalId: 'sink', transactionTimeoutMs: 60_000 })).producerEpoch
+  const [abandoned, older, newer] = [await connect(), await connect(), await connect()]
+  await until(async () => await initialize(newer) === 0)
+  initialize(abandoned).catch(() => {})
+  abandoned.close()
+  t.same([await initialize(older), await initialize(newer), await initialize(older)], [1, 2, 3])
 })

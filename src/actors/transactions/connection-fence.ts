@@ -5,7 +5,7 @@
  *
  * An older connection need not be abandoned, though. Flink passes transactional ids around a pool of producers, commits
  * through another producer than the one that wrote, and then commits again through the writer. A request on an older
- * connection is therefore rejected only if it could affect a transaction for which it was not meant.
+ * connection is therefore rejected only if it could do harm.
  */
 import type { EndTransaction, InitProducer, JoinTransaction } from './messages.ts'
 import type { TransactionRow } from './transaction-table.ts'
@@ -43,7 +43,8 @@ export class ConnectionFence {
 
   /** Notes that the request has led to a new epoch, which fences the requests of all connections seen so far. */
   beginEpoch ({ transactionalId, connection }: ProducerRequest): void {
-    this.#seen.set(transactionalId, { connection, isFirstTransaction: true })
+    // An operator's abort has no connection, and says nothing about those of the producer.
+    if (connection !== 0) this.#seen.set(transactionalId, { connection, isFirstTransaction: true })
   }
 
   forget (transactionalId: string): void {
@@ -51,13 +52,13 @@ export class ConnectionFence {
   }
 }
 
-/** Returns whether the request, if it is a delayed one, could begin, extend or end the wrong transaction. */
+/** Returns whether the request, if it is a delayed one, could affect the wrong transaction or fence its own sender. */
 function couldHarm (request: ProducerRequest, isOpen: boolean, { isFirstTransaction }: Seen): boolean {
   switch (request.kind) {
     case 'join-transaction':
       return true
     case 'init-producer':
-      return isOpen
+      return isOpen || request.isConnectionLive !== true
     case 'end-transaction':
       return isOpen && !request.raisesEpoch && !(request.isCommit && isFirstTransaction)
   }

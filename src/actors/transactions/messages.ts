@@ -40,6 +40,8 @@ export interface InitProducer extends FromProducer {
   readonly kind: 'init-producer'
   /** How long the producer's transactions may stay open. */
   readonly timeoutMs: number
+  /** Whether the client is known to use its connection still. An idle id is then initialized even on an older one. */
+  readonly isConnectionLive?: boolean
 }
 export interface ProducerReady extends Reply, Identity {
   readonly kind: 'producer-ready'

@@ -325,15 +325,23 @@ t.test('late requests of an older connection touch nothing', t => {
   t.end()
 })
 
+t.test('a request for an identity that comes late to a new id', t => {
+  const kit = new TransactionKit()
+  const producer = kit.init({ connection: 6 })
+  t.same(kit.init({ connection: 5 }), rejected(NETWORK_EXCEPTION))
+  t.equal(kit.join(producer, { connection: 6 }), NONE)
+  t.end()
+})
+
 t.test('an idle id passes between the producers of a pool, whatever the age of their connections', t => {
   const kit = new TransactionKit()
   let last = kit.init({ connection: 9 })
   for (const connection of [5, 8, 3]) {
-    const producer = kit.init({ connection })
+    const producer = kit.init({ connection, isConnectionLive: true })
     t.same(producer, told(next(last)))
     t.equal(kit.join(producer, { connection }), NONE)
     t.same(kit.end(last, { connection: 9 }), rejected(PRODUCER_FENCED), 'the epoch fences the last owner')
-    t.same(kit.init({ connection: 1 }), rejected(NETWORK_EXCEPTION), 'the id is not idle')
+    t.same(kit.init({ connection: 1, isConnectionLive: true }), rejected(NETWORK_EXCEPTION), 'the id is not idle')
     t.same(kit.end(producer, { connection }), told(producer))
     last = producer
   }

@@ -22,14 +22,15 @@ import type { addPartitionsToTxn } from '../../../protocol/apis/add-partitions-t
 import type { describeTransactions } from '../../../protocol/apis/describe-transactions.ts'
 import type { endTxn } from '../../../protocol/apis/end-txn.ts'
 import type { initProducerId } from '../../../protocol/apis/init-producer-id.ts'
-import type { Reply } from '../../../runtime/actor.ts'
+import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { ActorRequest } from '../../gateway/actor-request.ts'
-import type { Exchange } from '../session.ts'
+import type { Exchange, Session } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { controllerDeadlineMs } from './ask-controller.ts'
 import { askOne, callForClient } from './ask-one.ts'
 import { type Addressed, askSeveral } from './ask-several.ts'
 import { endsStreams } from './streams-errors.ts'
+import { undeliverableCode } from './undeliverable.ts'
 
 /** A coordinator that has not replied within this time is considered gone. */
 const deadlineMs = 30_000
@@ -39,6 +40,13 @@ const deadlineMs = 30_000
  */
 const waitMs = 2000
 const makeTopicMs = 5000
+/**
+ * A client closes a connection that it abandons, so the close arrives right behind a delayed request. A connection that
+ * stays open for this long, which allows for one retransmission, is still in use.
+ */
+const closeFollowsMs = 250
+/** The connections that have taken over a transactional id from a newer one, as those of a pool of producers do. */
+const pooled = new WeakSet<Session>()
 
 /** For each request, the first versions that know PRODUCER_FENCED and TRANSACTION_ABORTABLE. */
 const newErrors = {
@@ -90,24 +98,32 @@ function askCoordinator<R extends ProducerReady | TransactionJoined | Transactio
   context: RequestContext,
   body: ActorRequest & { readonly transactionalId: string },
   failed: (errorCode: number) => Response,
-  succeeded: (reply: R) => Response
+  succeeded: (reply: R) => Response,
+  /** Takes over the exchange, in place of {@link closeIfLate}, if the coordinator suspects a delayed request. */
+  onLate?: () => void
 ): void {
   const found = coordinatorOf(body.transactionalId, context)
-  if ('errorCode' in found) exchange.respond(failed(found.errorCode))
-  else {
-    askOne(
-      exchange,
-      context,
-      found.target,
-      body,
-      deadlineMs,
-      errorCode => failed(coordinatorError(errorCode)),
-      (reply: R) => {
-        closeIfLate(exchange, reply.errorCode)
-        return succeeded(reply)
-      }
-    )
-  }
+  if ('errorCode' in found) return exchange.respond(failed(found.errorCode))
+  callForClient(exchange, context, found.target, body, deadlineMs, reply => {
+    if (reply.kind === 'undeliverable') {
+      return exchange.respond(failed(coordinatorError(undeliverableCode(reply as Undeliverable))))
+    }
+    const { errorCode } = reply as R
+    if (errorCode === ErrorCode.NETWORK_EXCEPTION && onLate !== undefined) return onLate()
+    closeIfLate(exchange, errorCode)
+    exchange.respond(succeeded(reply as R))
+  })
+}
+
+/** Calls `proceed` after {@link closeFollowsMs}, unless the client has closed the connection by then. */
+function unlessAbandoned (exchange: Exchange, { gateway }: RequestContext, proceed: () => void): void {
+  const timer = gateway.onTimer(closeFollowsMs, {
+    timeUp: () => {
+      exchange.work = undefined
+      proceed()
+    }
+  })
+  exchange.work = { abandoned: () => gateway.cancelTimer(timer), release: () => {} }
 }
 
 /**
@@ -162,14 +178,22 @@ export function handleInitProducerId (
     // A request with a producer id skips it, because its epoch already shows whether it is stale. It may also come from
     // an operator, whose connection must not supersede the producer's. Some clients send producer id 0 to mean none.
     const connection = producerId > 0 ? 0 : exchange.session.openedAt
-    askCoordinator(
-      exchange,
-      context,
-      { kind: 'init-producer', ...requester(exchange, { ...request, transactionalId }), connection, timeoutMs },
-      failed,
-      ({ errorCode, producerId, epoch }: ProducerReady): Response =>
-        errorCode === ErrorCode.NONE ? { errorCode, producerId, producerEpoch: epoch } : failed(errorCode)
-    )
+    const fields = { ...requester(exchange, { ...request, transactionalId }), connection, timeoutMs }
+    const ask = (isConnectionLive: boolean): void =>
+      askCoordinator(
+        exchange,
+        context,
+        { kind: 'init-producer', ...fields, ...isConnectionLive && { isConnectionLive } },
+        failed,
+        ({ errorCode, producerId, epoch }: ProducerReady): Response => {
+          if (errorCode !== ErrorCode.NONE) return failed(errorCode)
+          // Flink initializes an id at each checkpoint, which must not wait every time.
+          if (isConnectionLive) pooled.add(exchange.session)
+          return { errorCode, producerId, producerEpoch: epoch }
+        },
+        isConnectionLive ? undefined : () => unlessAbandoned(exchange, context, () => ask(true))
+      )
+    ask(pooled.has(exchange.session))
   }
   return true
 }
