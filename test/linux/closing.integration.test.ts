@@ -37,6 +37,9 @@ const inheritable = (pid: number): string[] =>
     }
   })
 
+/** The broker may itself inherit descriptors from whatever runs the tests. */
+const passedOn = inheritable(process.pid)
+
 for (const io of ['auto', 'portable']) {
   t.test(`io: ${io}`, { skip: ffiProblem() }, async t => {
     const broker = await BrokerProcess.start({
@@ -45,7 +48,6 @@ for (const io of ['auto', 'portable']) {
     })
     t.teardown(async () => await broker.kill())
     const port = Number(broker.address.split(':')[1])
-    const inherited = inheritable(broker.pid)
     const producer = await RawClient.connect(broker.address)
     await createTopicFor([producer], 'large')
     for (let i = 0; i < 48; i++) await append(producer, 'large', 0, batchOf(['x'.repeat(mebibyte / 4)]))
@@ -82,7 +84,7 @@ for (const io of ['auto', 'portable']) {
       for (let i = 0; i < 70; i++) await append(client, 'busy', 0, batchOf(['x']))
       return io === 'portable' || await metricOf({ port }, 'connection_moves_total') > 0
     })
-    t.same(inheritable(broker.pid), inherited, 'a child process would inherit no socket')
+    t.same(inheritable(broker.pid).filter(fd => !passedOn.includes(fd)), [], 'a child would inherit no descriptor')
     await Promise.all(clients.map(async ({ closed }) => await closed))
     // The request for the metrics is a connection too.
     await until(async () => await metricOf({ port }, 'connections') <= 1)

@@ -1,0 +1,82 @@
+/**
+ * Power losses, write errors and full disks on a real file system, under each flush mode. It needs root.
+ *
+ * `npm run test:disks -- [--losses 100] [--bursts 100] [--full 10] [--modes always,os] [--disks 2] [--seed S]
+ * [--root DIR]`. The counts are for each mode, and `--disks` is how many disks of each mode are tried at once.
+ */
+import { writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { parseArgs } from 'node:util'
+import { projectRoot } from '../../../bench/harness.ts'
+import { seededRandom } from '../../../src/base/prng.ts'
+import { LoopDisk } from './loop-disk.ts'
+import { endings, type Round, Rounds } from './rounds.ts'
+import { type FlushMode, flushModes } from './subject.ts'
+
+/** Each round reads all records of its disk, so a disk is replaced after this many. */
+const diskRoundsMax = 12
+/** A mode's trial ends after this many rounds with faults. */
+const failedMax = 5
+
+const option = (value: string | number) => ({ type: 'string', default: String(value) } as const)
+const { values } = parseArgs({
+  options: {
+    losses: option(100),
+    bursts: option(100),
+    full: option(10),
+    modes: option(flushModes.join()),
+    disks: option(2),
+    seed: option(Date.now() % 1e9),
+    root: option(projectRoot)
+  }
+})
+const modes = values.modes.split(',') as FlushMode[]
+if (!modes.every(mode => flushModes.includes(mode))) throw new Error(`--modes takes some of ${flushModes.join()}`)
+const problem = await LoopDisk.problem()
+if (problem !== undefined) throw new Error(`the trial needs Linux, root and loop devices: ${problem}`)
+console.log(`seed=${values.seed}`)
+await Promise.all(modes.map(tryMode))
+
+async function tryMode (mode: FlushMode): Promise<void> {
+  const random = seededRandom(Number(values.seed) + flushModes.indexOf(mode))
+  const below = (end: number): number => Math.floor(random.next() * end)
+  const counts = new Map<string, number>()
+  const countOf = (what: string): number => counts.get(what) ?? 0
+  const count = (what: string, more: number) => counts.set(what, countOf(what) + more)
+  const summary = (): string => `${mode}: ${[...counts].sort().map(([what, count]) => `${count} ${what}`).join(', ')}`
+
+  const nextRound = (): Round | undefined => {
+    const left = (wanted: string, what: string): number => Math.max(0, Number(wanted) - countOf(what))
+    const losses = left(values.losses, mode === 'always' ? 'power losses with a journal' : 'power losses')
+    const [bursts, full] = [left(values.bursts, 'bursts'), left(values.full, 'full disks')]
+    if (losses + bursts + full === 0 || countOf('rounds with faults') >= failedMax) return undefined
+    // Two in five of the other rounds end with a power loss too.
+    const lot = below(bursts + full + Math.max(0, losses - 0.4 * (bursts + full)))
+    if (lot >= bursts + full) return { ending: 'power loss' }
+    const ending = endings[below(5)] ?? 'power loss'
+    return { trouble: lot < bursts ? 'write errors' : 'full disk', ending, endsEarly: below(4) === 0 }
+  }
+
+  const tryDisk = async (): Promise<void> => {
+    await using rounds = new Rounds({ mode, root: resolve(values.root), below }, count)
+    const done: string[] = []
+    for (let round = nextRound(); round !== undefined && done.length < diskRoundsMax; round = nextRound()) {
+      const faults = await rounds.run(round)
+      done.push(JSON.stringify(round))
+      count('rounds', 1)
+      if (countOf('rounds') % 25 === 0) console.log(`       ${summary()}`)
+      if (faults.length === 0) continue
+      count('rounds with faults', 1)
+      const path = join(tmpdir(), `ringmq-disks-${values.seed}-${mode}-${countOf('rounds')}.log`)
+      writeFileSync(path, [...done, rounds.log].join('\n'))
+      return console.log([`not ok ${mode} ${done.at(-1)}; the brokers' log is ${path}`, ...faults].join('\n       '))
+    }
+  }
+
+  await Promise.all(Array.from({ length: Number(values.disks) }, async () => {
+    while (nextRound() !== undefined) await tryDisk()
+  }))
+  if (counts.has('rounds with faults')) process.exitCode = 1
+  console.log(`${counts.has('rounds with faults') ? 'not ok' : 'ok    '} ${summary()}`)
+}

@@ -1,0 +1,154 @@
+/** The broker under trial: its process, its one topic, its files and its log. */
+import fs from 'node:fs'
+import { tmpdir } from 'node:os'
+import { basename, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { apis } from '../../../src/protocol/apis.ts'
+import { RawClient } from '../../broker/raw-client.ts'
+import { batchOf, createTopic, readAll, type ReadRecord } from '../../broker/requests.ts'
+import { BrokerProcess } from '../../crash/broker-process.ts'
+import { until } from '../../until.ts'
+import { Ledger, type Loss, type SegmentFile } from './ledger.ts'
+import type { LoopDisk } from './loop-disk.ts'
+
+export const flushModes = ['always', 'interval', 'os'] as const
+export type FlushMode = typeof flushModes[number]
+export const flushIntervalMs = 200
+
+const topic = 'trial'
+/** One of two threads then has the three logs that a journal needs. */
+const partitions = 5
+const segmentBytes = 128 * 1024
+
+export interface SubjectOptions {
+  readonly mode: FlushMode
+  /** The checkout whose broker runs. */
+  readonly root: string
+  /** Returns a random integer from 0 up to `end`, exclusive. */
+  readonly below: (end: number) => number
+}
+
+interface ErrorLine extends Loss {
+  readonly path?: string
+  readonly topic?: string
+  readonly partition?: number
+}
+
+export class Subject {
+  readonly ledgers = Array.from({ length: partitions }, () => new Ledger())
+  process!: BrokerProcess
+  acknowledgedCount = 0
+  /** The log of all earlier processes. */
+  earlierLog = ''
+  readonly #options: SubjectOptions
+  readonly #dataDir: string
+  readonly #env: Readonly<
+    Record<'NODE_OPTIONS' | 'NODE_COMPILE_CACHE' | 'WITNESS_FAILURES' | 'WITNESS_BOOT_ID', string>
+  >
+  #client!: RawClient
+  #topicId: string | undefined
+
+  constructor ({ folder, scratch }: LoopDisk, options: SubjectOptions) {
+    this.#options = options
+    this.#dataDir = join(folder, 'data')
+    this.#env = {
+      NODE_OPTIONS: `--import=${import.meta.resolve('./witness.ts')}`,
+      // The witness is loaded before the broker turns this cache on, and starts are most of the trial's cost.
+      NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'),
+      WITNESS_FAILURES: join(scratch, 'failures'),
+      WITNESS_BOOT_ID: join(scratch, 'boot-id')
+    }
+    this.changeBootId()
+  }
+
+  changeBootId (): void {
+    fs.writeFileSync(this.#env.WITNESS_BOOT_ID, `${crypto.randomUUID()}\n`)
+  }
+
+  async start (): Promise<void> {
+    const { mode, root, below } = this.#options
+    const flags = `--log-flush ${mode} --log-flush-interval-ms ${flushIntervalMs} --threads ${below(8) === 0 ? 2 : 1}`
+    if (this.#topicId !== undefined) this.earlierLog += this.process.errors
+    fs.writeFileSync(this.#env.WITNESS_FAILURES, '')
+    this.process = BrokerProcess.spawn({ dataDir: this.#dataDir, root, env: this.#env, flags: flags.split(' ') })
+    this.#client = await RawClient.connect((await this.process.ready()).address)
+    const config = { 'segment.bytes': String(segmentBytes), 'retention.ms': '-1' }
+    this.#topicId ??= (await createTopic(this.#client, topic, partitions, config)).replaceAll('-', '')
+  }
+
+  /** Sends one record to each partition, without a retry. @returns whether all were acknowledged */
+  async write (): Promise<boolean> {
+    const values = this.ledgers.map(ledger => ledger.newValue(20 + this.#options.below(8000)))
+    const { topics } = await this.#client.call(apis.produce, 9, {
+      acks: -1,
+      timeoutMs: 2000,
+      topics: [{ name: topic, partitions: values.map((value, index) => ({ index, records: batchOf([value]) })) }]
+    })
+    const accepted = topics[0]!.partitions.filter(({ errorCode }) => errorCode === 0)
+    for (const { index, baseOffset } of accepted) {
+      this.ledgers[index]!.acknowledge(baseOffset, values[index]!)
+      if (this.#options.mode === 'always') this.ledgers[index]!.promise()
+    }
+    this.acknowledgedCount += accepted.length
+    if (accepted.length < partitions) await sleep(100)
+    return accepted.length === partitions
+  }
+
+  /** Sends `count` requests at once. The end of the process may cut them off. */
+  writeAhead (count: number): Array<Promise<unknown>> {
+    return Array.from({ length: count }, async () =>
+      await this.write().catch(error => {
+        if (!this.#client.isClosed) throw error
+      }))
+  }
+
+  async read (partition: number): Promise<ReadRecord[]> {
+    let result: ReadRecord[] | Error = []
+    await until(async () => {
+      result = await readAll(this.#client, topic, partition).catch(async (error: Error) => await sleep(100, error))
+      return Array.isArray(result)
+    }).catch(() => {
+      throw new Error(`partition ${partition} stays unreadable: ${String(result)}`)
+    })
+    return result
+  }
+
+  /** Returns the partition's segments, oldest first. */
+  segments (partition: number): Array<{ path: string, base: number }> {
+    return this.#files(partition, '.log').map(path => ({ path, base: Number.parseInt(basename(path)) }))
+  }
+
+  readSegments (partition: number): SegmentFile[] {
+    return this.segments(partition).map(({ path, base }) => ({ base, bytes: fs.readFileSync(path) }))
+  }
+
+  get usesJournal (): boolean {
+    return this.ledgers.some((_, partition) => this.#files(partition, '.ticket').length > 0)
+  }
+
+  /** The path of each write or sync that has failed in this process. */
+  get failures (): string[] {
+    return fs.readFileSync(this.#env.WITNESS_FAILURES, 'utf8').split('\n').slice(0, -1)
+  }
+
+  /** Returns the failures that have no error line of their own. */
+  unreported (failures: readonly string[]): string[] {
+    const lines = Map.groupBy(this.#errors('a disk operation failed'), ({ path }) => path)
+    return failures.filter(path => lines.get(path)?.pop() === undefined)
+  }
+
+  reportedLosses (partition: number): Loss[] {
+    return this.#errors('the log has lost records').filter(line => line.topic === topic && line.partition === partition)
+  }
+
+  #errors (message: string): ErrorLine[] {
+    return this.process.errors.split('\n').slice(0, -1)
+      .filter(line => line.includes('"level":"error"') && line.includes(`"msg":"${message}`))
+      .map(line => JSON.parse(line) as ErrorLine)
+  }
+
+  #files (partition: number, ending: string): string[] {
+    const folder = join(this.#dataDir, 'topics', `${this.#topicId}-${partition}`)
+    return fs.readdirSync(folder).filter(name => name.endsWith(ending)).sort().map(name => join(folder, name))
+  }
+}
