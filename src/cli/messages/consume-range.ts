@@ -7,6 +7,7 @@ import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { Cluster, OffsetRange } from '../../client/cluster/cluster.ts'
 import { type Isolation, isolationLevels } from '../../client/cluster/isolation.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
+import { isReached } from '../../client/reader/find-offsets.ts'
 import type { ReadPosition, ReceivedMessage } from '../../client/reader/topic-reader.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -79,7 +80,11 @@ export async function findRange (
     : place?.kind === 'newest'
     ? await newestStarts(cluster, name, ranges, { count: place.count, isWanted, isolation, signal })
     : new Map(
-      Array.from(found.offsets, ([partition, range]) => [partition, startOf(partition, from ?? config.offset, range)])
+      await Array.fromAsync(
+        found.offsets,
+        async ([partition, range]) =>
+          [partition, await startOf(cluster, name, partition, from ?? config.offset, range)] as const
+      )
     )
   return {
     topic: name,
@@ -130,12 +135,18 @@ async function cutAt (
   return new Map(Array.from(ranges, ([partition, { start }]) => [partition, { start, end: ends.get(partition)! }]))
 }
 
-function startOf (partition: number, text: string, { start, end }: OffsetRange): number {
+async function startOf (
+  cluster: Cluster,
+  topic: string,
+  partition: number,
+  text: string,
+  { start, end }: OffsetRange
+): Promise<number> {
   if (text === '-1' || text === 'earliest') return start
   if (text === 'latest') return end
   if (!/^\d{1,15}$/.test(text)) reject('--offset', text, 'a number from 0, earliest, latest')
   const offset = Number(text)
-  if (offset < start || offset > end) {
+  if (offset < start || (offset > end && !await isReached(cluster, topic, { partition, offset }))) {
     throw new CliError(
       `partition ${partition} holds offsets from ${start} up to ${end}, not ${offset}; use --offset earliest or latest`,
       exitCode.notFound

@@ -77,13 +77,16 @@ export abstract class GroupConsumer {
   async seek (topic: string, partition: number, to: number | ReadFrom): Promise<void> {
     const start = startOf(typeof to === 'number' ? { offset: to } : to)
     this.assignmentOf(topic, partition)
-    const [{ router }, { findOffsets }] = await Promise.all([this.#load(), import('../reader/find-offsets.ts')])
+    const [{ router }, { findOffsets, isReached }] = await Promise.all([
+      this.#load(),
+      import('../reader/find-offsets.ts')
+    ])
     const find = async (place: Place, isolation: Isolation): Promise<number> =>
       (await findOffsets(router.cluster, topic, [partition], place, isolation)).get(partition)!
     const offset = typeof start === 'number' ? start : await find(start, this.options.isolation)
     // Reject an offset beyond the end, because fetching it would reset the partition to its first message.
     const end = typeof start === 'number' ? await find('latest', 'read-uncommitted') : offset
-    if (offset > end) {
+    if (offset > end && !await isReached(router.cluster, topic, { partition, offset })) {
       const message = `partition ${partition} of ${topic} ends at ${end}, before ${offset}`
       throw new BrokerError(ErrorCode.OFFSET_OUT_OF_RANGE, message)
     }

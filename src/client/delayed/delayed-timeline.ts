@@ -3,6 +3,7 @@ import { leadingBroker } from '../../base/domain/thread-node.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import type { DelayedMessage } from './delayed-message.ts'
 import { parseMessageId } from './message-id.ts'
+import { isReached } from '../reader/find-offsets.ts'
 import { messagesIn, readBatches, type ReceivedMessage } from '../reader/topic-reader.ts'
 import { spanAsText } from '../../base/text/span.ts'
 
@@ -48,8 +49,9 @@ export async function timelineOf (cluster: Cluster, message: DelayedMessage, now
     lines.push('a release acts only in its own partition; the metric signals_unmatched_total counts those that missed')
   } else if (state === 'replaced') lines.push('query by its idempotency key to find the message that is pending now')
   else if (state === 'unknown') {
-    if (offset >= end) lines.push(`no message has had this id yet: the partition ends at offset ${end}`)
-    else lines.push(...await otherMessageAt(cluster, topic, partition, offset, start))
+    if (offset < end || await isReached(cluster, topic.name, { partition, offset: offset + 1 })) {
+      lines.push(...await otherMessageAt(cluster, topic, partition, offset, start))
+    } else lines.push(`no message has had this id yet: the partition ends at offset ${end}`)
   }
   return lines
 }

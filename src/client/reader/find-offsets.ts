@@ -2,6 +2,7 @@
 import type { Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
 import type { Isolation } from '../cluster/isolation.ts'
+import { fetchPartition, type FetchPosition } from '../cluster/wire.ts'
 import { isOutage } from '../consumer/failure-policy.ts'
 
 /**
@@ -31,4 +32,15 @@ export async function findOffsets (
     }
     return offsets
   }, isOutage)
+}
+
+/**
+ * Whether a position above the end offset is valid all the same, because only the broker's own entries lie in between.
+ * Earlier versions left consumers at such positions, and a waiting message has one as its offset.
+ */
+export async function isReached (cluster: Cluster, topic: string, position: FetchPosition): Promise<boolean> {
+  const { leader } = (await cluster.topics([topic]))[0]!.partitions[position.partition]!
+  const limits = { maxWaitMs: 0, maxBytes: 1, partitionMaxBytes: 1 }
+  const { readableEnd } = await fetchPartition(await cluster.to(leader), topic, position, limits)
+  return readableEnd >= position.offset
 }

@@ -93,8 +93,8 @@ export interface FetcherOptions {
   readonly topicIds?: TopicIds | undefined
 }
 
-/** The ListOffsets timestamp that selects the log start offset. */
-const firstOffset = -2
+/** The special timestamps of ListOffsets. */
+const [firstOffset, endOffset] = [-2, -1]
 const maxWaitMs = 500
 /**
  * The response timeout for fetches, far above their wait at the broker. A broker that is silent for this long is
@@ -392,7 +392,9 @@ export class PartitionFetcher {
       check(errorCode)
       for (const response of partitions) {
         const source = this.#sources.get(nameOf(response))
-        if (source !== undefined) this.#take(source, response, sentAtMs)
+        if (source === undefined) continue
+        const hasEnded = source.end !== Infinity && await this.#endsEarly(source, response)
+        this.#take(source, response, sentAtMs, hasEnded)
       }
     } catch (error) {
       if (!(error instanceof RingMQError) || !error.canRetry) throw error
@@ -401,7 +403,24 @@ export class PartitionFetcher {
     if (this.#leaderless.size > 0) setTimeout(this.#backOffMs()).then(async () => await this.#findLeaders())
   }
 
-  #take (source: Source, { errorCode, records, readableEnd }: FetchedPartition, sentAtMs: number): void {
+  /**
+   * Whether the partition ends before the source does, because an upgrade has lowered its end offset. A fetch cannot
+   * prove that, since a new leader may not know its end yet.
+   */
+  async #endsEarly (
+    { topic, partition, next }: Source,
+    { errorCode, readableEnd }: FetchedPartition
+  ): Promise<boolean> {
+    if (errorCode !== ErrorCode.NONE || readableEnd !== next) return false
+    return (await this.#cluster.offsetsAt(this.#topics.get(topic)!, [partition], endOffset)).get(partition)! <= next
+  }
+
+  #take (
+    source: Source,
+    { errorCode, records, readableEnd }: FetchedPartition,
+    sentAtMs: number,
+    hasEnded: boolean
+  ): void {
     const offset = source.next!
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#skipGap(source, offset)
     if (errorCode !== ErrorCode.NONE) {
@@ -411,7 +430,7 @@ export class PartitionFetcher {
     }
     source.failingSinceMs = undefined
     source.failures = 0
-    const end = endOf(records, offset)
+    const end = hasEnded ? source.end : endOf(records, offset)
     const { atEndMs } = source
     const isAtEnd = end >= readableEnd
     if (isAtEnd) source.atEndMs = sentAtMs

@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer'
 import t from 'tap'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
+import { isReached } from '../../../src/client/reader/find-offsets.ts'
 import { type DamagedBatch, messagesIn, readBatches } from '../../../src/client/reader/topic-reader.ts'
 import { createPartitions } from '../../../src/protocol/apis/create-partitions.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
@@ -147,4 +148,21 @@ t.test('partitions that the topic gets are read from their beginning', async t =
     await append(client, 'grows', 1, batchOf(['new']))
   }
   t.same(read, ['0: old', '1: new'])
+})
+
+t.test('an end offset from before the upgrade, which includes hidden batches, ends a read and is in range', async t => {
+  const broker = await openBroker(t)
+  const client = await openClient(t, broker)
+  await createTopic(client, 'orders', 1, { 'ringmq.delay': 'true' })
+  await whenLed(client, 'orders')
+  await append(client, 'orders', 0, batchOf(['now']))
+  const headers = [{ key: 'ringmq-delay-ms', value: '3600000' }]
+  await append(client, 'orders', 0, buildBatch({ records: [{ value: 'later', headers }] }))
+  const cluster = new Cluster({ brokers: [broker], timeoutMs: 30_000 })
+  t.teardown(() => cluster.close())
+  const signal = AbortSignal.timeout(25_000)
+  const read = await Array.fromAsync(readBatches(cluster, 'orders', [{ partition: 0, offset: 0, end: 2 }], signal))
+  t.same([signal.aborted, read.flatMap(batches => [...messagesIn(batches)]).length], [false, 1])
+  const reached = [2, 3].map(async offset => await isReached(cluster, 'orders', { partition: 0, offset }))
+  t.same(await Promise.all(reached), [true, false])
 })
