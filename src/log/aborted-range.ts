@@ -1,6 +1,7 @@
 /**
  * The offsets that an aborted transaction covers in a log. Readers of committed messages receive neither its batches
- * nor its marker, because some clients fail on an abort marker or attribute messages to the wrong transaction.
+ * nor its marker, because some clients fail on an abort marker or attribute messages to the wrong transaction. They
+ * get a marker only if no message follows; see {@link PassedBatches.abortMarker}.
  *
  * ```
  *  producer 7   [ batch |       | batch |       | abort ]

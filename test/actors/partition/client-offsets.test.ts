@@ -116,12 +116,13 @@ t.test('a deletion ends at the last deleted message, also if the leader must sea
   await cluster.end()
 })
 
-t.test('a deletion frees a closed file that ends in hidden batches', async t => {
-  const cluster = await setUp()
+t.test('a deletion frees the closed files that hold only hidden batches after it', async t => {
+  const cluster = await setUp({ config: { segmentBytesMax: 1 } })
   const leader = cluster.leader!
-  await cluster.until(() => leader.log.closedEnd === 5, 'a roll', 100_000)
   t.has(await cluster.call(leader, { kind: 'delete-records', offset: 3 }), { errorCode: 0, logStartOffset: 3 })
   await cluster.until(() => leader.log.firstOffset === 5, 'the removal')
+  await cluster.lead(cluster.followers[0]!)
+  await cluster.until(() => cluster.live.every(({ log }) => log.firstOffset === 6), 'that of later hidden batches')
   await cluster.end()
 })
 
