@@ -457,7 +457,7 @@ export class PartitionFactory {
         try {
           this.#Schedules = await schedules()
         } catch (error) {
-          logger.error({ topic, partition, error }, 'cannot load the code that runs schedules; restart the broker')
+          logger.error({ topic, partition, error }, 'cannot load the code that runs schedules; trying again')
         }
       },
       zones,

@@ -31,8 +31,10 @@ import type { ScheduleEvent, Schedules, SchedulesOptions, ScheduleStatus } from 
 export const noStore = new PendingStore(Infinity)
 
 interface SchedulesLoaded extends Message {
-  readonly kind: 'schedules-loaded'
+  readonly kind: 'schedules-loaded' | 'load-schedules-again'
 }
+/** Loading code can fail for a passing reason, such as a lack of file descriptors. */
+const loadAgainMs = 10_000
 type ScheduleMessage = ScheduleRequest | ScheduleEvent | SchedulesLoaded
 
 /** A thread's services for schedules. Most threads never have any, so their code is loaded on demand. */
@@ -183,6 +185,12 @@ export abstract class Pending implements RowsWatcher {
         this.#schedules?.received(event, this.guardedDateMs(now), out)
         break
       case 'schedules-loaded':
+        if (this.#options.schedules!.loaded() !== undefined) break
+        out.timer<SchedulesLoaded>(loadAgainMs, { kind: 'load-schedules-again' })
+        break
+      case 'load-schedules-again':
+        this.#hasRequestedCode = false
+        this.#openSchedules(out)
         break
       default:
         event satisfies never

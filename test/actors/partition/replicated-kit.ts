@@ -89,6 +89,8 @@ export class PartitionCluster extends Cluster<PartitionState> {
   /** The compaction rounds that have ended. */
   readonly rounds: Array<{ readonly member: number, readonly outcome: RoundOutcome }> = []
   readonly scheduleWarnings: string[] = []
+  /** How many attempts it takes to load the code of schedules. */
+  loadsNeeded = 0
   readonly partitions = new Map<MemberId, Partition>()
   readonly wheels = new Map<MemberId, TimingWheelActor>()
   joinCapacity = new JoinCapacity(1 << 20)
@@ -183,8 +185,8 @@ export class PartitionCluster extends Cluster<PartitionState> {
           wheel: wheelId,
           clockJump: now => date.unconfirmedJump(now),
           schedules: {
-            loaded: () => Schedules,
-            load: async () => {},
+            loaded: () => this.loadsNeeded > 0 ? undefined : Schedules,
+            load: async () => void this.loadsNeeded--,
             events: { ticked: () => {}, warn: (_name, problem) => this.scheduleWarnings.push(problem) }
           },
           reads: readsOf(new SegmentReader({ disk: node.disk, clock: this.scheduler.clock }), directory),

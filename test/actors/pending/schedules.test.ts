@@ -46,6 +46,16 @@ t.test('a tick runs once, whether its write reached the next leader fully, in pa
   }
 })
 
+t.test('schedules work after their code has failed to load once', async t => {
+  const { cluster, leader } = await setUp()
+  cluster.loadsNeeded = 2
+  const request = set('beat', { every: '1s' })
+  t.equal((await cluster.call(leader, request)).errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  await cluster.run(11_000)
+  t.equal((await cluster.call(leader, request)).errorCode, ErrorCode.NONE)
+  await done(cluster)
+})
+
 t.test('ticks go on after a transfer of leadership that fails', async t => {
   const { cluster, leader } = await setUp()
   await cluster.call(leader, set('beat', { every: '1s' }))
