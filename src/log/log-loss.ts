@@ -3,8 +3,8 @@
  * anything, because a crash must not destroy the evidence before the owner has recorded it.
  */
 import type { Offset } from '../base/domain/ids.ts'
+import type { Disk } from '../disk/disk.ts'
 import type { FoundCheckpoint, LogPoint } from './checkpoint.ts'
-import type { RecoveryOptions } from './recovery.ts'
 import { endOfBatchesAfter } from './scan.ts'
 import { offsetOfName, segmentPath } from './segment.ts'
 
@@ -24,6 +24,14 @@ export interface LogLoss {
  */
 export type OnLoss = (loss: LogLoss | undefined) => Promise<void>
 
+export interface LossOptions {
+  readonly disk: Disk
+  readonly directory: string
+  /** The result of {@link SegmentSyncs.replaceSuspects}. */
+  readonly markedEnd: number | undefined
+  readonly onLoss: OnLoss | undefined
+}
+
 export interface Remains {
   /** The end of the valid batches, and the number of bytes after it in that segment. */
   readonly end: LogPoint
@@ -36,7 +44,7 @@ export interface Remains {
 }
 
 export async function reportLoss (
-  { disk, directory, markedEnd, onLoss }: RecoveryOptions,
+  { disk, directory, markedEnd, onLoss }: LossOptions,
   { end, tailBytes, later, checkpoint, names }: Remains
 ): Promise<LogLoss | undefined> {
   // If every write was synced before the next, invalid bytes belong to one that was never acknowledged.

@@ -207,7 +207,7 @@ async function isZeroToEnd (window: Window, from: number): Promise<boolean> {
   }
 }
 
-/** Returns the offset after the last valid batch at or after `from`, skipping invalid bytes; `offset` if there is none. */
+/** Returns the offset after the last valid batch from `from` on, skipping invalid bytes; otherwise `offset`. */
 export async function endOfBatchesAfter (disk: Disk, path: string, from: number, offset: Offset): Promise<Offset> {
   const file = await disk.open(path, 'read')
   try {

@@ -88,11 +88,10 @@ t.test('a failed sync takes back what came last, and nothing that was pending be
   await cluster.run(1500)
   const [cancelled] = await put(cluster, leader, later('third', 9000))
   // The next sync fails, and takes the cancellation back: the message is pending again.
-  let faults = 1
-  leader.disk.fault = (operation, path) =>
-    operation === 'sync' && path.endsWith('.log') && faults-- > 0 ? 'EIO' : undefined
+  leader.loseUnsynced()
   await cluster.call(leader, ask('cancel', cancelled! - 1))
-  await cluster.until(() => leader.replica.term > 1, 'the sync has failed')
+  await cluster.until(() => leader.crashes.length === 2, 'it restarts')
+  t.match(leader.crashes.splice(0), [/has lost records/, /EIO/])
   await cluster.elected()
   await cluster.run(12_000)
   t.same(values(leader), ['first', 'second'])
