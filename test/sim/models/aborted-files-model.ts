@@ -261,7 +261,6 @@ class AbortedFilesModel {
   async #sync (): Promise<void> {
     const { log } = this.#host
     if (this.#config.flush !== 'interval') return
-    const end = log.logEndOffset
     if (this.#draws.once(2)) {
       this.#disk.fault = (operation, path) => operation === 'sync' && path.endsWith('.log') ? 'EIO' : undefined
     }
@@ -269,9 +268,9 @@ class AbortedFilesModel {
     await this.#jobsDone()
     this.#disk.fault = undefined
     this.deeds.push(`synced, up to ${log.logEndOffset}`)
-    if (log.logEndOffset === end) return
-    this.#state.truncate(log.logEndOffset)
-    this.#cutTo(log.logEndOffset)
+    if (log.rejection !== 'broken') return
+    this.#disk.dropFailedPages()
+    await this.#restart('kill')
   }
 
   /** @param how  outdated: the partition begins anew, as its log has lost the end of transactions */
