@@ -20,8 +20,7 @@ export class ReadersComeToRest implements Invariant {
     if (isUpgraded && !this.#checkedFrom.has(group)) {
       this.#checkedFrom.set(group, Math.max(...group.replicas.values().map(({ logEnd }) => logEnd)))
     }
-    // A read comes back empty if its file was removed or replaced after it was planned.
-    if (seemsAtEnd && position < end && position >= group.removedEnd && group.cleanTo === 0) {
+    if (seemsAtEnd && position < end) {
       this.#violate(`${who}: a fetch from ${position} brings nothing, though the end is ${end}`)
     }
   }

@@ -1,8 +1,9 @@
 /** The cost of a waiting fetch is linear in its partitions. */
 import t from 'tap'
+import { stalePosition } from '../../../../src/log/stale-plans.ts'
 import { until } from '../../../until.ts'
 import { type AnyMessage, fetched, NetworkKit, partitionId, topic } from '../../network-kit.ts'
-import { fetchFrom, partitionsOf } from '../../../broker/requests.ts'
+import { batchOf, fetchFrom, partitionsOf, recordsIn } from '../../../broker/requests.ts'
 
 t.setTimeout(600_000)
 
@@ -79,6 +80,23 @@ t.test('a fetch that waits is answered when all its partitions together have eno
   }
   now(0, 41)
   await t.resolves(result, '200')
+})
+
+t.test('a fetch whose file was replaced after its plan reads the new file, instead of returning nothing', async t => {
+  let fileId = 0
+  const kit = await NetworkKit.open(t, {
+    react: (message, out) => {
+      if (message.kind === 'fetch') fetched(message, out, { plan: { ...planOf(100), fileId: ++fileId } })
+    },
+    reader: {
+      read: (_directory, plan, _bytesMax, _minOneBatch, done) => {
+        if (plan.fileId === 1) done(undefined, undefined, stalePosition)
+        else done(undefined, { bytes: batchOf(['kept']), release: () => {} })
+      }
+    }
+  })
+  const response = await fetchFrom(await kit.connect(t), [{ topic }], { maxWaitMs: 0 })
+  t.same(recordsIn(partitionsOf(response).get(`${topic}/0`)!.records), [{ offset: 0, value: 'kept' }])
 })
 
 t.test('readers of committed messages wait for more of these, others for more of any', async t => {
