@@ -51,7 +51,8 @@ export class Rejoin {
   /** @param isBack  whether this broker knows a leader and has caught up with its commits */
   tick (isBack: boolean, peers: () => readonly PeerAddress[], out: Outbox, now: number): void {
     this.#inTouchAt ??= now
-    this.#wasAbsent ||= now - this.#inTouchAt > this.#options.timing.sessionMs
+    // A standalone broker has no peers to ask.
+    this.#wasAbsent ||= now - this.#inTouchAt > this.#options.timing.sessionMs && peers().length > 0
     if (isBack) this.#inTouchAt = now
     this.#isBack ||= isBack
     if ((this.#isBack && !this.#wasAbsent) || this.#isInFlight || now < this.#dueAt) return

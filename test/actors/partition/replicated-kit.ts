@@ -186,7 +186,9 @@ export class PartitionCluster extends Cluster<PartitionState> {
           clockJump: now => date.unconfirmedJump(now),
           schedules: {
             loaded: () => this.loadsNeeded > 0 ? undefined : Schedules,
-            load: async () => void this.loadsNeeded--,
+            load: async () => {
+              this.loadsNeeded--
+            },
             events: { ticked: () => {}, warn: (_name, problem) => this.scheduleWarnings.push(problem) }
           },
           reads: readsOf(new SegmentReader({ disk: node.disk, clock: this.scheduler.clock }), directory),

@@ -120,7 +120,8 @@ function unlessAbandoned (exchange: Exchange, { gateway }: RequestContext, proce
   const timer = gateway.onTimer(closeFollowsMs, {
     timeUp: () => {
       exchange.work = undefined
-      proceed()
+      // A cancelled timer may still fire.
+      if (!exchange.session.connection.closed) proceed()
     }
   })
   exchange.work = { abandoned: () => gateway.cancelTimer(timer), release: () => {} }
