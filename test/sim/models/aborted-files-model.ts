@@ -255,6 +255,10 @@ class AbortedFilesModel {
     log.checkpoint(this.#host, this.#snapshot)
     this.#snapshot = undefined
     await this.#jobsDone()
+    if (!this.#draws.once(3)) return
+    // A power loss may keep the snapshot without the high watermark, so that a truncation reaches settled markers.
+    await this.#restart('crash')
+    await this.#truncate()
   }
 
   /** The sync that comes by time. One that fails may take back what readers were shown. */

@@ -253,6 +253,7 @@ const rounds: readonly Mutation[] = [
   {
     name: 'remove-inputs-early',
     bug: 'a swap removes its inputs before the rename of their copy is durable',
+    seed: 116,
     model: 'log',
     inject: () => {
       const renamed = new WeakSet<FaultyDisk>()

@@ -69,6 +69,7 @@ const bugs: ReadonlyArray<Omit<Mutation, 'model'>> = [
   {
     name: 'cut-journaled-groups',
     bug: 'after a failed sync, a log with a ticket is cut back to its synced offset',
+    seed: 54,
     inject: () => override(Log.prototype, 'handle', truth =>
       function (this: Log, message, out) {
         const files = filesOf(this)

@@ -8,6 +8,7 @@ export const trustUnsynced: Mutation = {
   name: 'trust-unsynced',
   bug: 'after a loss of power a log is trusted as far as it was written, not as far as it was synced',
   model: 'log',
+  seed: 23,
   inject: () => override(LogFiles.prototype, 'state', truth =>
     function (this: LogFiles, ...starts) {
       return { ...truth.apply(this, starts), durable: this.written }
