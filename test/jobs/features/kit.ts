@@ -26,11 +26,9 @@ export const bodiesOf = (jobs: readonly StoredJob[]): string[] => jobs.map(job =
 
 export type Taken = StoredJob & { readonly token: string }
 
-let claims = 0
-
 /** Claims with a new token, which the jobs carry. */
 export async function take (storage: JobStorage, topics: string | readonly string[], count = 1): Promise<Taken[]> {
-  const token = `claim-${++claims}`
+  const token = crypto.randomUUID()
   return (await claim(storage, [topics].flat(), count, token)).map(job => ({ ...job, token }))
 }
 
