@@ -444,7 +444,7 @@ export class PartitionFactory {
       },
       accepting: () => {
         row.add(metrics.refusingPartitions, -1)
-        logger.info({ topic, partition }, 'partition accepts writes again')
+        if (!closes()) logger.info({ topic, partition }, 'partition accepts writes again')
       }
     }
   }

@@ -15,7 +15,7 @@ import type { ThreadJournals } from '../log/journal/thread-journals.ts'
 import { Log, type LogConfig } from '../log/log.ts'
 import { restartName } from '../log/log-restart.ts'
 import { AmnesiaNotes } from '../replica/amnesia-notes.ts'
-import type { ReplicaState } from '../replica/replica-state.ts'
+import { type ReplicaState, visibleStartIn } from '../replica/replica-state.ts'
 import { StateSnapshots } from '../log/state-snapshots.ts'
 import { removeLogFolder } from '../disk/folder-removal.ts'
 import type { OnExpired } from '../log/retention.ts'
@@ -86,6 +86,7 @@ export class ReactorLogs {
         { topic, partition, group: `${topicId}-${partition}` },
         () => row.add(metrics.damagedSegments)
       ),
+      visibleStartIn,
       unmarked: this.#unmarked,
       onRepaired: () => logger.info({ topic, partition }, 'replaced the files of a log after a failed sync'),
       onLoss: async loss => {

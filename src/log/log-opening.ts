@@ -10,7 +10,7 @@ import type { ThreadJournals } from './journal/thread-journals.ts'
 import type { LogConfig } from './log-config.ts'
 import { LogFiles } from './log-files.ts'
 import type { OnLoss } from './log-loss.ts'
-import { finishRestart } from './log-restart.ts'
+import { finishRestart, type VisibleStartIn } from './log-restart.ts'
 import { StateSnapshots } from './state-snapshots.ts'
 import { type LogDamage, type RecoveredLog, recoverLog } from './recovery.ts'
 import { type LogReplay, replayLog } from './replay.ts'
@@ -28,7 +28,7 @@ export interface LogOptions {
   readonly pool: BlockPool
   readonly clock: Clock
   readonly config: LogConfig
-  /** Identifies this boot of the machine. Without it, unsynced data is scanned at every start. */
+  /** Changes with each reboot or remount. Without it, unsynced data is scanned at every start. */
   readonly bootId?: string
   /** Lets the log share its syncs with others. A log that was once opened with journals must always be. */
   readonly journals?: ThreadJournals | undefined
@@ -44,6 +44,7 @@ export interface LogOptions {
   /** Runs the slow steps of compaction. By default they run on this thread. */
   readonly cleaner?: Cleaner
   readonly onRound?: (outcome: RoundOutcome) => void
+  readonly visibleStartIn?: VisibleStartIn | undefined
   readonly onLoss?: OnLoss
   /** Called when recovery has replaced the files whose sync had failed. */
   readonly onRepaired?: () => void
@@ -85,7 +86,7 @@ async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: 
   const wasSuspect = markedEnd !== undefined
   const damage = await options.journals?.replay(directory)
   if (damage !== undefined) return { damage }
-  await finishRestart(disk, directory, boot, replay)
+  await finishRestart(disk, directory, boot, options.visibleStartIn)
   const recovered = await recoverLog({
     disk,
     directory,

@@ -182,40 +182,54 @@ export async function cutIndexes (disk: Disk, directory: string, segment: Segmen
   }
 }
 
+/** A part of a file; by default all of it. */
+interface FilePart {
+  readonly start?: number
+  readonly end?: number
+}
+
 /**
- * Copies a segment, or its first `size` bytes, into a new, synced file next to it. Unlike the original, the copy has no
- * pages that a failed sync may have marked clean without writing them. The caller renames the copy.
+ * Copies a part of a segment into a new, synced file next to it. Unlike the original, the copy has no pages that a
+ * failed sync may have marked clean without writing them. The caller renames the copy.
  */
-export async function copyFile (disk: Disk, path: string, size?: number): Promise<void> {
+export async function copyFile (disk: Disk, path: string, part: FilePart): Promise<void> {
   const freshPath = `${path}.new`
   await disk.remove(freshPath)
-  const from = await disk.open(path, 'read')
   try {
-    const stat = await from.stat()
-    await copyTo(await disk.open(freshPath, 'write'), from, size ?? stat.size)
-    await disk.setModified(freshPath, stat.modifiedMs)
+    await copyRange(disk, path, part, freshPath, 0)
   } catch (error) {
     // A partial copy would keep a full disk full.
     await disk.remove(freshPath).catch(() => {})
     throw error
-  } finally {
-    await from.close()
   }
 }
 
-async function copyTo (fresh: DiskFile, from: DiskFile, size: number): Promise<void> {
+/** Durably writes a part of one file at `position` in another, which takes its modification time. */
+export async function copyRange (
+  disk: Disk,
+  fromPath: string,
+  part: FilePart,
+  toPath: string,
+  position: number
+): Promise<void> {
+  const from = await disk.open(fromPath, 'read')
+  let to: DiskFile | undefined
   try {
-    const buffer = new Uint8Array(Math.min(copyBytes, size))
-    for (let at = 0; at < size;) {
-      const read = await readAt(from, buffer.subarray(0, Math.min(buffer.length, size - at)), at)
-      if (read === 0) throw Object.assign(new Error(`${from.path} ends at ${at}, before ${size}`), { code: 'EIO' })
+    const { size, modifiedMs } = await from.stat()
+    const { start = 0, end = size } = part
+    to = await disk.open(toPath, 'write')
+    const buffer = new Uint8Array(Math.min(copyBytes, end - start))
+    for (let at = start; at < end;) {
+      const read = await readAt(from, buffer.subarray(0, Math.min(buffer.length, end - at)), at)
+      if (read === 0) throw Object.assign(new Error(`${fromPath} ends at ${at}, before ${end}`), { code: 'EIO' })
       // Test the disk with the first piece. A long, futile copy could push the original out of the page cache.
-      await writeAt(fresh, [buffer.subarray(0, read)], at, at === 0 && read < size)
+      await writeAt(to, [buffer.subarray(0, read)], position + at - start, at === start && at + read < end)
       at += read
     }
-    await syncFile(fresh)
+    await syncFile(to)
+    await disk.setModified(toPath, modifiedMs)
   } finally {
-    await fresh.close()
+    await Promise.all([from.close(), to?.close()])
   }
 }
 

@@ -3,7 +3,7 @@
  *
  * After a failed sync, the kernel marks the pages clean. Reads still see them and the next sync succeeds, but the disk
  * lacks them. Writing them again in place is not enough either, because some file systems keep their extents marked as
- * unwritten. Such a file is therefore *suspect* until a copy has replaced it.
+ * unwritten. Such a file is therefore *suspect* until its unsynced part has been copied to new blocks.
  *
  * The empty file `<offset>.suspect` tells the log's next opening to make those copies. The offset is the end of the
  * acknowledged batches, or 0 if that is unknown. The mark needs no sync, because a reboot empties the page cache.
@@ -13,8 +13,11 @@ import type { Offset } from '../base/domain/ids.ts'
 import { syncFile } from '../disk/checked-file.ts'
 import type { Disk, DiskFile } from '../disk/disk.ts'
 import { readCheckpoint } from './checkpoint.ts'
-import { copyFile } from './segment-files.ts'
-import { copyPath, offsetName, offsetOfName, segmentPath } from './segment.ts'
+import { isTailName, renewTail, restoreTail } from './segment-tail.ts'
+import { offsetName, offsetOfName } from './segment.ts'
+
+const offsetsIn = (names: readonly string[], ending: string): Offset[] =>
+  names.flatMap(name => offsetOfName(name, ending) ?? [])
 
 export class SegmentSyncs {
   readonly #disk: Disk
@@ -68,21 +71,22 @@ export class SegmentSyncs {
   }
 
   /**
-   * If the log is marked, replaces each segment that may hold unsynced data by a synced copy. This must precede
+   * If the log is marked, replaces the unsynced part of each segment by a synced copy. This must precede
    * recovery, which then verifies what is on the disk, and not pages that the kernel may drop at any moment.
    *
    * @returns the mark's offset; undefined if there is no mark
    */
   async replaceSuspects (): Promise<number | undefined> {
     const [disk, directory] = [this.#disk, this.#directory]
-    const marks = await this.#offsetsOf('suspect')
-    if (marks.length === 0 && !this.#unmarked.has(directory)) return undefined
-    const bases = await this.#offsetsOf('log')
-    const from = (await readCheckpoint(disk, directory, 0))?.state.durable.segmentBase ?? 0
-    for (const base of bases.filter(base => base >= from)) {
-      const path = segmentPath(directory, base, 'log')
-      await copyFile(disk, path)
-      await disk.rename(copyPath(directory, base), path)
+    const names = await disk.list(directory)
+    const marks = offsetsIn(names, 'suspect')
+    const tails = names.filter(isTailName)
+    if (marks.length + tails.length === 0 && !this.#unmarked.has(directory)) return undefined
+    if (marks.length === 0) await this.mark()
+    const durable = (await readCheckpoint(disk, directory, 0))?.state.durable
+    for (const name of tails) await restoreTail(disk, directory, name, durable)
+    for (const base of offsetsIn(names, 'log').filter(base => base >= (durable?.segmentBase ?? 0))) {
+      await renewTail(disk, directory, base, base === durable?.segmentBase ? durable.segmentSize : 0)
     }
     await disk.syncFolder(directory)
     return marks.at(-1) ?? 0
@@ -90,14 +94,12 @@ export class SegmentSyncs {
 
   /** Ends the suspicion once the files have been replaced. A mark that came back could report a loss, so it syncs. */
   async replaced (): Promise<void> {
-    for (const offset of await this.#offsetsOf('suspect')) await this.#disk.remove(this.#markPath(offset))
+    for (const offset of offsetsIn(await this.#disk.list(this.#directory), 'suspect')) {
+      await this.#disk.remove(this.#markPath(offset))
+    }
     await this.#disk.syncFolder(this.#directory)
     this.#unmarked.delete(this.#directory)
     this.failure = undefined
-  }
-
-  async #offsetsOf (ending: string): Promise<Offset[]> {
-    return (await this.#disk.list(this.#directory)).flatMap(name => offsetOfName(name, ending) ?? [])
   }
 
   #markPath (offset: number): string {

@@ -42,6 +42,7 @@ export interface OpenInput extends Pick<LogOptions, 'onLoss' | 'unmarked'> {
   readonly config?: Partial<LogConfig>
   readonly pool?: BlockPool
   readonly bootId?: string
+  readonly visibleStartIn?: (states: Uint8Array) => Offset
   readonly replay?: LogReplay
   readonly keptFrom?: () => number
   readonly cleaner?: Cleaner

@@ -15,6 +15,7 @@ const batchBytes = batchOf(1, 100).length
 class Machine {
   disk: FaultyDisk
   host!: LogHost
+  segmentBytesMax = 10 * batchBytes
   readonly losses: Array<LogLoss | undefined> = []
   readonly #flush: FlushMode
   readonly #unmarked = new Set<string>()
@@ -27,7 +28,7 @@ class Machine {
   }
 
   async open (onLoss = async (loss: LogLoss | undefined) => void this.losses.push(loss)): Promise<this> {
-    const config = { flush: this.#flush, segmentBytesMax: 10 * batchBytes, indexIntervalBytes: 1 }
+    const config = { flush: this.#flush, segmentBytesMax: this.segmentBytesMax, indexIntervalBytes: 1 }
     const { disk } = this
     this.host = await LogHost.open({
       directory,
@@ -247,4 +248,49 @@ t.test('always: a batch whose write failed leaves no hole if the repair fails to
   await machine.write(3)
   const end = machine.host.log.durableEndOffset
   t.same([await machine.reboot(), machine.losses], [end, []])
+})
+
+/** Returns a machine with one segment: 20 large batches that are synced, and 5 small ones whose sync has failed. */
+async function withFailedTail (seed: number): Promise<Machine> {
+  const machine = new Machine('interval', seededRandom(seed))
+  machine.segmentBytesMax = 1 << 20
+  await (await machine.open()).write(20, 10_000)
+  await machine.wait(2)
+  await machine.write(5, 2000)
+  machine.failSyncs()
+  await machine.wait(2)
+  machine.disk = machine.disk.kill()
+  return machine
+}
+
+t.test('a repair needs free space only for what was not synced', async t => {
+  const machine = await withFailedTail(1)
+  machine.disk.capacity = 300_000
+  await machine.open()
+  t.equal(await machine.reboot(), 25)
+})
+
+t.test('a repair may fail at any step: the next one keeps every batch, and a power loss the synced ones', async t => {
+  for (let steps = 0, isDone = false; !isDone; steps++) {
+    for (const losesPower of [false, true]) {
+      const machine = await withFailedTail(steps)
+      let left = steps
+      machine.disk.fault = operation =>
+        !['read', 'open', 'close'].includes(operation) && left-- <= 0 ? 'EIO' : undefined
+      isDone = await machine.open().then(() => true, () => false)
+      machine.disk = machine.disk.kill()
+      if (!losesPower) await machine.open()
+      t.ok(await machine.reboot() >= (losesPower ? 20 : 25), `after ${steps} steps`)
+    }
+  }
+})
+
+t.test('the zeros that always has preallocated are no loss in another mode', async t => {
+  const machine = await new Machine('always').open()
+  await machine.write(1)
+  const { host } = machine
+  host.log.configure({ ...host.log.config, flush: 'interval' })
+  host.log.maintain(0, host)
+  await host.rest()
+  t.same([await machine.reboot(), machine.losses], [1, []])
 })

@@ -126,8 +126,7 @@ t.test('the fields that an earlier version has left behind in a checkpoint count
 t.test('a reset that a crash has interrupted keeps the visible start of the leader', async t => {
   const disk = await withGap()
   await noteRestart(disk, directory, { offset: 20 as Offset, previousTerm: 1 as Term, states: Uint8Array.of(17) })
-  const replay = { ...noReplay, visibleStartIn: ([start]: Uint8Array) => start as Offset }
-  const { log } = await LogHost.open({ directory, disk, config, replay })
+  const { log } = await LogHost.open({ directory, disk, config, visibleStartIn: ([start]) => start as Offset })
   t.same([log.logStartOffset, log.visibleStart, log.visibleEnd(20)], [20, 17, 17])
 })
 

@@ -13,7 +13,7 @@ import { AmnesiaNotes } from '../../src/replica/amnesia-notes.ts'
 import { ReadThrottle } from '../../src/log/read-throttle.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
 import { segmentPath } from '../../src/log/segment.ts'
-import { ReplicaState, type DerivedState } from '../../src/replica/replica-state.ts'
+import { ReplicaState, type DerivedState, visibleStartIn } from '../../src/replica/replica-state.ts'
 import type { PeersMessage } from '../../src/replica/link-messages.ts'
 import { entriesReader } from '../../src/replica/entries.ts'
 import type { QuotaOf } from '../../src/replica/throttle.ts'
@@ -199,6 +199,7 @@ export class Node<State extends DerivedState = DerivedState> {
         config,
         bootId: `boot ${this.#boot}`,
         onLoss: async () => await notes.write('maybe'),
+        visibleStartIn,
         keptFrom: () => replicaState.keptFrom
       }, replicaState.replay())
       if (opened.state === 'damaged') throw new Error(opened.damage.reason)
