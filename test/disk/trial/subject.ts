@@ -1,4 +1,5 @@
 /** The broker under trial: its process, its one topic, its files and its log. */
+import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -108,7 +109,11 @@ export class Subject {
       result = await readAll(this.#client, topic, partition).catch(async (error: Error) => await sleep(100, error))
       return Array.isArray(result)
     }).catch(() => {
-      throw new Error(`partition ${partition} stays unreadable: ${String(result)}`)
+      // This tells a fault of the broker from files that the kernel refuses to every reader.
+      const { stderr } = spawnSync('cksum', this.#files(partition, ''), { encoding: 'utf8' })
+      throw new Error(
+        `partition ${partition} stays unreadable: ${String(result)}; ${stderr || 'its files are readable'}`
+      )
     })
     return result
   }
