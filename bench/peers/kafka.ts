@@ -1,5 +1,5 @@
 /**
- * Apache Kafka from Maven Central: its class path, a KRaft node of one, and its tools run by java directly.
+ * Apache Kafka from Maven Central: its class path, a KRaft node, and its tools run by java directly.
  * Tests with Kafka's own clients use the same class path.
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -137,6 +137,8 @@ export interface KafkaOptions {
   readonly listeners?: ReadonlyArray<{ readonly name: string, readonly protocol: string, readonly port: number }>
   /** The JVM's flags, apart from the heap size. By default those of Kafka's own start script. */
   readonly javaFlags?: readonly string[]
+  /** Its place in a cluster, whose only controller is node 1. By default it is node 1, on free ports. */
+  readonly member?: { readonly id: number, readonly port: number, readonly controllerPort: number }
 }
 
 const startScriptFlags = [
@@ -160,25 +162,28 @@ export async function startKafka (
     heapMegabytes = 1024,
     settings = ['log.segment.delete.delay.ms=1000'],
     listeners = [],
-    javaFlags = startScriptFlags
+    javaFlags = startScriptFlags,
+    member
   }: KafkaOptions = {}
 ): Promise<KafkaNode> {
   const classpath = await kafkaClasspath()
-  const [port, controllerPort] = [await freePort(), await freePort()]
+  const { id, port, controllerPort } = member ?? { id: 1, port: await freePort(), controllerPort: await freePort() }
+  const isController = id === 1
   const all = [
     { name: 'PLAINTEXT', protocol: 'PLAINTEXT', port },
     { name: 'CONTROLLER', protocol: 'PLAINTEXT', port: controllerPort },
     ...listeners
   ]
-  const addresses = all.map(({ name, port }) => `${name}://127.0.0.1:${port}`).join(',')
+  const addresses = all.filter(({ name }) => isController || name !== 'CONTROLLER')
+    .map(({ name, port }) => `${name}://127.0.0.1:${port}`).join(',')
   const fresh = !existsSync(join(dataDir, 'log', 'meta.properties'))
   mkdirSync(dataDir, { recursive: true })
   const properties = join(dataDir, 'server.properties')
   writeFileSync(
     properties,
     [
-      'process.roles=broker,controller',
-      'node.id=1',
+      `process.roles=${isController ? 'broker,controller' : 'broker'}`,
+      `node.id=${id}`,
       `controller.quorum.bootstrap.servers=127.0.0.1:${controllerPort}`,
       `listeners=${addresses}`,
       `advertised.listeners=${addresses}`,
@@ -199,12 +204,12 @@ export async function startKafka (
   if (fresh) {
     await runKafkaTool('storage', [
       'format',
-      '--standalone',
+      isController ? '--standalone' : '--no-initial-controllers',
       '--cluster-id',
       'cmluZ21xLWJlbmNoLXBlZQ',
       '-c',
       properties
-    ])
+    ], { javaFlags: ['-XX:TieredStopAtLevel=1'] })
   }
   const server = await Server.start(
     {

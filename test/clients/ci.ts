@@ -1,11 +1,12 @@
 /**
  * For continuous integration, minutes with installs on a fresh machine included: one short produce and consume with
  * each Kafka client, also with one login over TLS, how librdkafka finds topics, all that a beanstalkd client can do,
- * and a short round of forced connection moves and of the trials of Kafka's ecosystem. Debezium, Flink and Spark are
- * left out, because they need large downloads and minutes of CPU.
+ * and a short round of forced connection moves, of the comparison with Kafka and of the trials of Kafka's ecosystem.
+ * Debezium, Flink and Spark are left out, because they need large downloads and minutes of CPU.
  */
 import { runTrials } from '../ecosystem/trials.ts'
 import { clients } from './clients.ts'
+import { runDifferential } from './differential/trial.ts'
 import { jackd } from './jobs/clients.ts'
 import { runJobSuite } from './jobs/suite.ts'
 import { runMoves } from './moves/trial.ts'
@@ -18,6 +19,9 @@ await runSuite({ broker: undefined, clients, checks: ['quick', 'discovery'], fil
 await runSecuredSuite(shortRounds, false, results)
 await runJobSuite({ server: undefined, clients: [jackd], checks: ['jobs'] }, results)
 await results.run('connections that are forced from thread to thread', async () => await runMoves(100))
+await results.run('the same steps in Apache Kafka and RingMQ', async () => {
+  await runDifferential({ seed: 1, steps: 32, topics: 8, restarts: 0 })
+})
 // The trials without a JVM mostly wait, so they run beside the others.
 const short = { kills: 2, leaderChanges: 1, workers: 1, seed: 1 }
 await Promise.all([

@@ -15,7 +15,7 @@ import { type Login, mechanisms } from './login.ts'
 export const quickCompiler = '-XX:TieredStopAtLevel=1'
 const nullText = '(null)'
 /** Of the programs in ./java. */
-const classes = join(peersRoot, 'clients', 'java')
+export const javaClasses = join(peersRoot, 'clients', 'java')
 /** VerifiableConsumer has no flag for the isolation level. */
 const readCommitted = join(import.meta.dirname, 'java', 'read-committed.properties')
 export const olderJavaVersion = '3.9.1'
@@ -113,7 +113,7 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
       'java',
       '-Xmx256m',
       '-cp',
-      [...classpath, classes, await kafkaClasspath()].join(':'),
+      [...classpath, javaClasses, await kafkaClasspath()].join(':'),
       'Transact',
       broker,
       id,
@@ -121,11 +121,12 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
     ])
 })
 
+const sources = ['Transact.java', 'Follow.java'].map(name => join(import.meta.dirname, 'java', name))
 let compiled: Promise<unknown> | undefined
 /** Once for both clients, which are prepared at the same time. */
 const compile = async (): Promise<unknown> =>
   await (compiled ??= kafkaClasspath().then(async classpath =>
-    await runProgram('javac', ['-cp', classpath, '-d', classes, join(import.meta.dirname, 'java', 'Transact.java')], {
+    await runProgram('javac', ['-cp', classpath, '-d', javaClasses, ...sources], {
       withinMs: 600_000
     })
   ))
