@@ -13,10 +13,14 @@ import { dirname } from 'node:path'
 const magic = 0x524d5166
 const headerBytes = 16
 
-/** `DiskFile.read` as a promise, for use off the hot path. */
+/** `DiskFile.read` as a promise, for use off the hot path. An error names the file, which Node's does not. */
 export function readAt (file: DiskFile, into: Uint8Array, position: number): Promise<number> {
   return new Promise((resolve, reject) => {
-    file.read(into, position, (error, bytes) => error === undefined ? resolve(bytes) : reject(error))
+    file.read(
+      into,
+      position,
+      (error, bytes) => error === undefined ? resolve(bytes) : reject(Object.assign(error, { path: file.path }))
+    )
   })
 }
 
