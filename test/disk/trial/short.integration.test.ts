@@ -21,5 +21,6 @@ for (const mode of flushModes) {
     )
     t.same(await rounds.run({ trouble: 'write errors', ending: 'stop and remount' }), [])
     t.same(await rounds.run({ trouble: 'full disk', ending: 'power loss' }), [])
+    if (!t.passing()) t.fail('the log of the brokers', { log: rounds.log })
   })
 }
