@@ -17,7 +17,9 @@ t.test('a failed sync is reported and repaired, and a stop before the repair is 
     const flags = `--bind-port ${port} --jobs-port 0 --threads 1 --log-flush interval`.split(' ')
     const env = { NODE_OPTIONS: `--require "${join(import.meta.dirname, 'failing-syncs.cjs')}"`, FAILING_SYNCS: flag }
     const broker = startRingmq(['broker', '--data-dir', dataDir, ...flags], { env })
-    t.teardown(() => void broker.child.kill('SIGKILL'))
+    t.teardown(() => {
+      broker.child.kill('SIGKILL')
+    })
     await broker.until(/is ready on/)
     return broker
   }

@@ -27,7 +27,9 @@ class Machine {
     this.disk = new FaultyDisk({ random, keepsFailedExtents: true })
   }
 
-  async open (onLoss = async (loss: LogLoss | undefined) => void this.losses.push(loss)): Promise<this> {
+  async open (onLoss = async (loss: LogLoss | undefined) => {
+    this.losses.push(loss)
+  }): Promise<this> {
     const config = { flush: this.#flush, segmentBytesMax: this.segmentBytesMax, indexIntervalBytes: 1 }
     const { disk } = this
     this.host = await LogHost.open({
