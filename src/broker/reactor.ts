@@ -278,7 +278,8 @@ class Reactor {
       this.#leaders.writeLost()
       // All threads know the same metadata.
       if (++seconds % leaderlessEveryS === 0 && this.#context.thread === 0 && !this.#draining) {
-        this.#leaders.writeLeaderless(this.#pages!.ownPartitions().leaderless)
+        // The network actor does not exist until the slowest thread has started.
+        if (this.#pages !== undefined) this.#leaders.writeLeaderless(this.#pages.ownPartitions().leaderless)
       }
     })
     return {
