@@ -180,7 +180,12 @@ t.test('a put comes in the turn in which the disk fails, while the log is busy',
   fail!()
   await cluster.scheduler.settle()
   goOn!()
-  t.match(await onReply(jobs, leader, put), { errorCode: ErrorCode.REQUEST_TIMED_OUT })
+  // The partition restarts to recover its acknowledged batches, and the runtime fails the requests in flight.
+  await cluster.until(() => leader.crashes.length > 0, 'the restart')
+  await cluster.elected()
+  await cluster.even()
+  t.same(leader.crashes.splice(0).map(({ message }) => message), ['EIO'])
+  t.equal(cluster.respond(leader, put), undefined, 'the put is not acknowledged')
   await jobs.done()
 })
 

@@ -684,10 +684,11 @@ t.test('a partition alone whose vote cannot be written answers all the same', as
   const only = cluster.at(1)
   await only.stop()
   // Its votes can be read; the last step of that is a sync of their folder.
-  let isRead = false
+  let folderSyncs = 0
   only.disk.fault = (operation, path) => {
-    const fails = isRead && path.includes('meta')
-    isRead ||= operation === 'sync-folder' && path.endsWith('meta')
+    // The store syncs its folder twice while it opens.
+    const fails = folderSyncs >= 2 && path.includes('meta')
+    if (operation === 'sync-folder' && path.endsWith('meta')) folderSyncs++
     return fails ? 'EIO' : undefined
   }
   only.start()
