@@ -43,6 +43,12 @@ export function isFailedSync (error: unknown): boolean {
   return (error as NodeJS.ErrnoException).syscall === 'fdatasync'
 }
 
+/** Whether the kernel has failed to read a block. */
+export function isFailedRead (error: unknown): boolean {
+  const { syscall, code } = error as NodeJS.ErrnoException
+  return syscall === 'read' && code === 'EIO'
+}
+
 /**
  * Returns a file's bytes, or undefined if it is missing. It tries to read `bytesMin` bytes even if the reported size is
  * smaller.

@@ -3,7 +3,7 @@ import type { Clock } from '../base/clock.ts'
 import type { BlockPool } from './block-pool.ts'
 import { bootHash } from './checkpoint.ts'
 import { Checkpointer } from './checkpointer.ts'
-import { isFailedSync } from '../disk/checked-file.ts'
+import { isFailedRead, isFailedSync } from '../disk/checked-file.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { OnGroup } from './group-writer.ts'
 import type { ThreadJournals } from './journal/thread-journals.ts'
@@ -60,8 +60,9 @@ export async function openFiles (options: LogOptions, replay?: LogReplay): Promi
   try {
     return await recoverFiles(options, syncs, replay)
   } catch (error) {
-    // The kernel reports a failure only once, so the next attempt would not notice it.
-    if (isFailedSync(error)) await syncs.mark()
+    // The kernel reports a failure only once, so the next attempt would not notice it. A failed read may be the first
+    // sign of a failed write.
+    if (isFailedSync(error) || isFailedRead(error)) await syncs.mark()
     throw error
   }
 }

@@ -182,57 +182,6 @@ export async function cutIndexes (disk: Disk, directory: string, segment: Segmen
   }
 }
 
-/** A part of a file; by default all of it. */
-interface FilePart {
-  readonly start?: number
-  readonly end?: number
-}
-
-/**
- * Copies a part of a segment into a new, synced file next to it. Unlike the original, the copy has no pages that a
- * failed sync may have marked clean without writing them. The caller renames the copy.
- */
-export async function copyFile (disk: Disk, path: string, part: FilePart): Promise<void> {
-  const freshPath = `${path}.new`
-  await disk.remove(freshPath)
-  try {
-    await copyRange(disk, path, part, freshPath, 0)
-  } catch (error) {
-    // A partial copy would keep a full disk full.
-    await disk.remove(freshPath).catch(() => {})
-    throw error
-  }
-}
-
-/** Durably writes a part of one file at `position` in another, which takes its modification time. */
-export async function copyRange (
-  disk: Disk,
-  fromPath: string,
-  part: FilePart,
-  toPath: string,
-  position: number
-): Promise<void> {
-  const from = await disk.open(fromPath, 'read')
-  let to: DiskFile | undefined
-  try {
-    const { size, modifiedMs } = await from.stat()
-    const { start = 0, end = size } = part
-    to = await disk.open(toPath, 'write')
-    const buffer = new Uint8Array(Math.min(copyBytes, end - start))
-    for (let at = start; at < end;) {
-      const read = await readAt(from, buffer.subarray(0, Math.min(buffer.length, end - at)), at)
-      if (read === 0) throw Object.assign(new Error(`${fromPath} ends at ${at}, before ${end}`), { code: 'EIO' })
-      // Test the disk with the first piece. A long, futile copy could push the original out of the page cache.
-      await writeAt(to, [buffer.subarray(0, read)], position + at - start, at === start && at + read < end)
-      at += read
-    }
-    await syncFile(to)
-    await disk.setModified(toPath, modifiedMs)
-  } finally {
-    await Promise.all([from.close(), to?.close()])
-  }
-}
-
 /** Durably removes segments and their indexes, in the given order. */
 export async function removeSegments (disk: Disk, directory: string, segments: readonly Segment[]): Promise<void> {
   for (const segment of segments) {

@@ -10,12 +10,13 @@
  */
 import { join } from 'node:path'
 import type { Offset } from '../base/domain/ids.ts'
+import { isFailedRead, readWhole } from '../disk/checked-file.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { LogPoint } from './checkpoint.ts'
-import { copyFile, copyRange, cutFile } from './segment-files.ts'
+import { blockBytes, copyFile, copyRange } from './file-copy.ts'
+import { cutFile } from './segment-files.ts'
 import { copyPath, offsetName, segmentPath } from './segment.ts'
 
-const blockBytes = 4096
 const tailPattern = /^(\d{20})-(\d+)\.tail$/
 
 export const isTailName = (name: string): boolean => tailPattern.test(name)
@@ -27,7 +28,11 @@ export async function renewTail (disk: Disk, directory: string, base: Offset, sy
   const start = syncedBytes - syncedBytes % blockBytes
   // Recovery reports a file that lacks synced bytes as damaged.
   if ((await disk.stat(path))!.size < syncedBytes) return
-  await copyFile(disk, path, { start })
+  await copyFile(disk, path, { start, unsyncedFrom: syncedBytes })
+  // The indexes are appended without a sync, so they can have unreadable blocks too. Recovery rebuilds them.
+  for (const index of [segmentPath(directory, base, 'index'), segmentPath(directory, base, 'timeindex')]) {
+    if (await readWhole(disk, index).then(() => false, isFailedRead)) await disk.remove(index)
+  }
   if (start === 0) return await disk.rename(copyPath(directory, base), path)
   const name = `${offsetName(base)}-${start}.tail`
   await disk.rename(copyPath(directory, base), join(directory, name))

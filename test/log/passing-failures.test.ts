@@ -296,3 +296,28 @@ t.test('the zeros that always has preallocated are no loss in another mode', asy
   await host.rest()
   t.same([await machine.reboot(), machine.losses], [1, []])
 })
+
+for (const [name, failures, kept] of [['for good', Infinity, 23], ['twice', 2, 25]] as const) {
+  t.test(`an unsynced block that cannot be read ${name} is ${kept < 25 ? 'a reported loss' : 'no loss'}`, async t => {
+    const machine = await withFailedTail(1)
+    const { disk } = machine
+    const open = disk.open.bind(disk)
+    const blockAt = 4096 * Math.ceil((20 * batchOf(1, 10_000).length + 2 * batchOf(1, 2000).length) / 4096)
+    let left = failures
+    disk.open = async (path, ...rest) => {
+      // The truncation that follows frees the block.
+      if (path.endsWith('.tail')) left = 0
+      const file = await open(path, ...rest)
+      const read = file.read.bind(file)
+      file.read = (into, position, done) => {
+        if (position > blockAt || position + into.length <= blockAt || left-- <= 0) read(into, position, done)
+        else done(Object.assign(new Error('EIO'), { code: 'EIO', syscall: 'read' }), 0)
+      }
+      return file
+    }
+    await machine.open().catch(async () => await machine.open())
+    const end = await machine.reboot()
+    t.equal(end, kept)
+    t.same(machine.losses.map(loss => loss?.fromOffset), [kept < 25 ? end : undefined])
+  })
+}

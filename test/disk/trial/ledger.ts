@@ -19,6 +19,8 @@ export interface Verdict {
   readonly lostCount: number
   /** The loss that the files proved, and that the broker must therefore report. */
   readonly shown: Loss | undefined
+  /** The first offset that was lost although the file system stayed mounted. The broker must report that too. */
+  readonly evictedFrom?: number
 }
 
 /** The length of a batch's offset and length, and the position after its term. */
@@ -27,6 +29,8 @@ const [prefixBytes, termEnd] = [12, 16]
 export class Ledger {
   /** The records that were acknowledged or served, in their order. */
   #known: ReadRecord[] = []
+  /** Known records whose offsets have been acknowledged again since the last comparison. */
+  #displaced: ReadRecord[] = []
   readonly #sent = new Set<string>()
   /** The records below this offset must survive a power loss. */
   #promisedEnd = 0
@@ -43,7 +47,7 @@ export class Ledger {
   }
 
   acknowledge (offset: number, value: string): void {
-    if (offset < this.end) throw new Error(`offset ${offset} was acknowledged after offset ${this.end - 1}`)
+    while (offset < this.end) this.#displaced.unshift(this.#known.pop()!)
     this.#known.push({ offset, value })
   }
 
@@ -53,12 +57,17 @@ export class Ledger {
 
   /**
    * Judges all that the partition serves, and continues from there.
-   * @param files  the segments as the broker found them, if the page cache was lost. Otherwise nothing may be missing.
+   * @param files  the segments as the broker found them, if the page cache was lost. Otherwise nothing may be missing,
+   *   unless `mayEvict` is set: after write errors, the kernel may evict the failed pages at any time.
    */
-  compare (served: ReadRecord[], files?: readonly SegmentFile[]): Verdict {
+  compare (served: ReadRecord[], files?: readonly SegmentFile[], mayEvict = false): Verdict {
     const values = new Map(served.map(({ offset, value }) => [offset, value]))
     const lost = this.#known.filter(({ offset, value }) => values.get(offset) !== value)
-    const broken = lost.filter(({ offset }) => files === undefined || offset < this.#promisedEnd)
+    const displaced = this.#displaced.splice(0)
+    const evicted = files === undefined ? [...displaced, ...lost] : displaced
+    const broken = [...displaced, ...lost].filter(record =>
+      record.offset < this.#promisedEnd || (!mayEvict && evicted.includes(record))
+    )
     this.#known = served
     if (files !== undefined) this.#promisedEnd = this.end
     const faults: string[] = []
@@ -66,7 +75,12 @@ export class Ledger {
     if (lost.some(({ offset }) => offset < this.end)) faults.push(`offset ${lost[0]!.offset} is lost before the end`)
     if (served.some(({ value }) => !this.#sent.has(value))) faults.push('a record was served that was never sent')
     if (new Set(values.values()).size < served.length) faults.push('a record was served twice')
-    return { faults, lostCount: lost.length, shown: shownLoss(lost, files ?? []) }
+    return {
+      faults,
+      lostCount: displaced.length + lost.length,
+      shown: shownLoss(lost, files ?? []),
+      ...evicted.length > 0 && { evictedFrom: evicted[0]!.offset }
+    }
   }
 }
 

@@ -18,6 +18,8 @@ const layout = '-q -b 4096 -m 0 -N 4096 -J size=4 -E packed_meta_blocks=1,lazy_i
 const shutdown = { request: 0x8004587dn, flags: new Uint32Array(new ArrayBuffer(4)).fill(2) }
 /** `SYNC_FILE_RANGE_WRITE` does not wait, and so leaves an error for the file's owner to find. */
 const startWriting = 2
+/** `POSIX_FADV_DONTNEED` */
+const dontNeed = 4
 
 const run = async (command: string, ...words: Array<string | number>): Promise<string> =>
   (await promisify(execFile)(command, words.map(String))).stdout
@@ -33,6 +35,7 @@ export class LoopDisk implements Disposable {
   readonly #filler = join(this.folder, 'filler')
   readonly #calls = loadFfi().dlopen(null, {
     ioctl: { return: 'i32', arguments: ['i32', 'u64', 'u64'] },
+    posix_fadvise: { return: 'i32', arguments: ['i32', 'i64', 'i64', 'i32'] },
     sync_file_range: { return: 'i32', arguments: ['i32', 'i64', 'i64', 'i32'] }
   }).functions
 
@@ -74,6 +77,11 @@ export class LoopDisk implements Disposable {
   /** Starts to write a part of a file, as the kernel may at any time. With 0 `bytes`, that is all from `start` on. */
   writeBack (path: string, start = 0, bytes = 0): void {
     withFile(path, fd => this.#calls.sync_file_range(fd, BigInt(start), BigInt(bytes), startWriting))
+  }
+
+  /** Drops the clean pages of a file, which include those that the kernel has failed to write. */
+  evict (path: string): void {
+    withFile(path, fd => this.#calls.posix_fadvise(fd, 0n, 0n, dontNeed))
   }
 
   /** Commits ext4's journal, as its timer does every five seconds. That saves names and sizes, but no dirty pages. */

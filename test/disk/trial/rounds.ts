@@ -2,7 +2,7 @@
 import { statSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { until } from '../../until.ts'
-import type { SegmentFile } from './ledger.ts'
+import type { Loss, SegmentFile } from './ledger.ts'
 import { LoopDisk } from './loop-disk.ts'
 import { flushIntervalMs, Subject, type SubjectOptions } from './subject.ts'
 
@@ -19,15 +19,22 @@ export interface Round {
   readonly endsEarly?: boolean
 }
 
+interface RoundsOptions extends SubjectOptions {
+  /** Decides whether the kernel evicts the pages that it has failed to write, as it does when memory is short. */
+  readonly evicts?: () => boolean
+}
+
 export class Rounds implements AsyncDisposable {
   readonly #disk = new LoopDisk()
   readonly #subject: Subject
-  readonly #options: SubjectOptions
+  readonly #options: RoundsOptions
   readonly #count: (what: string, count: number) => void
   #faults: string[] = []
   #isStarted = false
+  /** Whether acknowledged records may be only in pages that the kernel has failed to write. */
+  #mayEvict = false
 
-  constructor (options: SubjectOptions, count: (what: string, count: number) => void) {
+  constructor (options: RoundsOptions, count: (what: string, count: number) => void) {
     this.#options = options
     this.#count = count
     this.#subject = new Subject(this.#disk, options)
@@ -63,6 +70,7 @@ export class Rounds implements AsyncDisposable {
     }
     await this.#writeSome()
     if (mode === 'always') await until(async () => await subject.write() && subject.usesJournal, 'a journal is in use')
+    this.#mayEvict = mode !== 'always' && trouble === 'write errors'
     if (trouble !== undefined) await this.#strike(trouble)
     if (trouble !== undefined && !endsEarly) {
       await disk.acceptWrites()
@@ -102,6 +110,12 @@ export class Rounds implements AsyncDisposable {
       return trouble === 'full disk' ? isRejected : subject.failures.length > before
     }, `the broker meets the ${trouble}`)
     for (const end = performance.now() + below(1500); performance.now() < end; await sleep(100)) await subject.write()
+    if (trouble === 'write errors' && this.#options.evicts?.() === true) {
+      for (const partition of subject.ledgers.keys()) {
+        for (const { path } of subject.segments(partition).slice(-2)) this.#disk.evict(path)
+      }
+      this.#count('evictions', 1)
+    }
     this.#count(trouble === 'full disk' ? 'full disks' : 'bursts', 1)
   }
 
@@ -166,7 +180,18 @@ export class Rounds implements AsyncDisposable {
   async #compare (files?: readonly SegmentFile[][]): Promise<void> {
     const subject = this.#subject
     await Promise.all(subject.ledgers.map(async (ledger, partition) => {
-      const { faults, lostCount, shown } = ledger.compare(await subject.read(partition), files?.[partition])
+      const { faults, lostCount, shown, evictedFrom } = ledger.compare(
+        await subject.read(partition),
+        files?.[partition],
+        this.#mayEvict
+      )
+      if (evictedFrom !== undefined) {
+        this.#count('losses by eviction', 1)
+        const holds = ({ fromOffset, endOffset }: Loss): boolean => fromOffset <= evictedFrom && evictedFrom < endOffset
+        if (!await isLogged(() => subject.reportedLosses(partition).some(holds))) {
+          faults.push(`the loss from offset ${evictedFrom} on was not logged`)
+        }
+      }
       this.#count('records lost', lostCount)
       if (shown !== undefined) {
         this.#count('losses that the files showed', 1)

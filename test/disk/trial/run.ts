@@ -59,7 +59,7 @@ async function tryMode (mode: FlushMode): Promise<void> {
   }
 
   const tryDisk = async (): Promise<void> => {
-    await using rounds = new Rounds({ mode, root: resolve(values.root), below }, count)
+    await using rounds = new Rounds({ mode, root: resolve(values.root), below, evicts: () => below(4) === 0 }, count)
     const done: string[] = []
     for (let round = nextRound(); round !== undefined && done.length < diskRoundsMax; round = nextRound()) {
       const faults = await rounds.run(round)
