@@ -1,5 +1,6 @@
 /** Bugs in compaction: in editions, in how far a replica goes, and in what a round leaves. */
 import { CompactionBounds } from '../../../src/actors/partition/compaction-bounds.ts'
+import { Transactions } from '../../../src/actors/partition/transactions.ts'
 import type { Offset } from '../../../src/base/domain/ids.ts'
 import { BatchFilter } from '../../../src/log/batch-filter.ts'
 import { Cleaning } from '../../../src/log/cleaning.ts'
@@ -135,7 +136,15 @@ const bounds: readonly Mutation[] = [
     name: 'compact-open-transactions',
     bug: 'compaction goes past the last stable offset',
     scenario: 'compacted-transactions',
-    inject: () => override(CompactionBounds.prototype, 'limit', () => () => Number.MAX_SAFE_INTEGER)
+    inject: () =>
+      undoAll(
+        override(CompactionBounds.prototype, 'limit', () => () => Number.MAX_SAFE_INTEGER),
+        overrideWithin(
+          CompactionBounds.prototype,
+          'nextCleanTo',
+          () => override(Transactions.prototype, 'lastStableOffset', () => end => end)
+        )
+      )
   },
   {
     name: 'purge-above-snapshot',
