@@ -75,6 +75,8 @@ const sum = (numbers: Iterable<number>): number => Iterator.from(numbers).reduce
 function measure ({ brokers }: Machines): Pick<Week, 'files' | 'diskBytes' | 'descriptors' | 'memoryBytes'> {
   const disks = brokers.map(({ disk: { sizes, descriptors } }) => ({ sizes, open: [...descriptors] }))
   const highest = (of: (disk: typeof disks[number]) => number): number => Math.max(...disks.map(of))
+  // A simulated disk would keep removed files in memory, because a power loss could bring them back.
+  for (const { disk } of brokers) disk.commitNames()
   // The second collection finishes freeing the buffers that the first one found.
   collectGarbage()
   collectGarbage()

@@ -5,6 +5,7 @@ import t, { type Test } from 'tap'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
 import type { Broker, ListenerEntry } from '../../src/index.ts'
 import { apiVersions } from '../../src/protocol/apis/api-versions.ts'
+import { createTopics } from '../../src/protocol/apis/create-topics.ts'
 import { describeCluster } from '../../src/protocol/apis/describe-cluster.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
@@ -39,7 +40,17 @@ t.test('a cluster in which one broker lacks a listener', async t => {
   await cluster.live()
   const inside = await openClient(t, cluster.running.get(0)!)
   const client = await clientOn(t, cluster.running.get(0)!, 'outside')
-  await createTopic(inside, 'orders', 3)
+  // Each broker has the only replica of one partition, so that no election changes who leads it.
+  const assignments = [...cluster.running.values()].map(({ nodeId }, partitionIndex) => ({
+    partitionIndex,
+    brokerIds: [nodeId]
+  }))
+  const request = {
+    topics: [{ name: 'orders', numPartitions: -1, replicationFactor: -1, assignments }],
+    timeoutMs: 30_000
+  }
+  const created: number[] = [ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS]
+  await until(async () => created.includes((await inside.call(createTopics, 7, request)).topics[0]!.errorCode))
   await whenLed(inside, 'orders')
   const known = ['b0.example:19092', 'b1.example:19092']
   await until(async () => (await client.call(metadata, 12, { topics })).brokers.length === 2)

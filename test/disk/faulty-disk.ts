@@ -166,6 +166,11 @@ export class FaultyDisk implements Disk {
     return dirty.length > 0
   }
 
+  /** The file system commits its journal, which makes all changes of names durable, and frees removed files. */
+  commitNames (): void {
+    for (const change of this.#nameChanges.splice(0)) applyName(this.#durableNames, change)
+  }
+
   /** The kernel evicts the pages that it had failed to write. */
   dropFailedPages (): void {
     for (const [, file] of this.#names.entries()) file.dropCleanPages()
