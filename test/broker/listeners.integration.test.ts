@@ -41,7 +41,9 @@ t.test('a cluster in which one broker lacks a listener', async t => {
   const inside = await openClient(t, cluster.running.get(0)!)
   const client = await clientOn(t, cluster.running.get(0)!, 'outside')
   // Each broker has the only replica of one partition, so that no election changes who leads it.
-  const assignments = [...cluster.running.values()].map(({ nodeId }, partitionIndex) => ({
+  await until(async () => (await inside.call(metadata, 12, { topics: [] })).brokers.length === 3)
+  const { brokers } = await inside.call(metadata, 12, { topics: [] })
+  const assignments = brokers.map(({ nodeId }, partitionIndex) => ({
     partitionIndex,
     brokerIds: [nodeId]
   }))
