@@ -1,6 +1,6 @@
 /**
  * `npx node bench/delayed/behind.ts [--smoke]`: how long a consumer needs for a message that follows a million waiting
- * delayed messages of 1 KiB in one partition. After a restart the broker no longer knows that run, and reads it.
+ * delayed messages of 1 KiB in one partition, before and after a restart.
  */
 import { rmSync } from 'node:fs'
 import { benchOptions, figure } from '../harness.ts'

@@ -50,6 +50,7 @@ export class Visibility {
     // Batches above the trusted offset may have been lost and replaced since the checkpoint was written.
     const trusted = Math.min(saved?.highWatermark ?? 0, checkpoint?.trusted.offset ?? 0, logEndOffset)
     const from = runs.completeFrom = Math.max(logStartOffset, trusted) as Offset
+    if (saved?.longestRun !== undefined) runs.add(saved.longestRun.start, Math.min(saved.longestRun.end, trusted))
     const savedEnd = saved?.visible?.end ?? Infinity
     if (savedEnd <= trusted) {
       runs.add(savedEnd, trusted)

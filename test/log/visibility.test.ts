@@ -115,12 +115,25 @@ t.test('the fields that an earlier version has left behind in a checkpoint count
   const { state, sequence } = (await readCheckpoint(disk, directory, 0))!
   t.same(state.visible, { start: 0, end: 6 })
   const at = sequence % 2 * 512 + 128
-  const leftBehind = disk.peek(checkpointPath(directory)).slice(at, at + 28)
+  const leftBehind = disk.peek(checkpointPath(directory)).slice(at, at + 44)
   const earlier = new Checkpoint(disk, directory, 0, sequence + 1)
   await earlier.write({ ...state, logStartOffset: 5 as Offset, visible: undefined }, true)
   await writeAt(await disk.open(checkpointPath(directory), 'write'), [leftBehind], at, true)
   const { log } = await LogHost.open({ directory, disk, config })
   t.same([log.visibleStart, log.visibleEnd(6)], [5, 6])
+})
+
+t.test('the longest run is known after a restart, although messages follow it', async t => {
+  const input = { directory, disk: new FaultyDisk() }
+  const host = await LogHost.open(input)
+  for (const offsets of [20_000, 50_000, 30_000]) {
+    host.append(hiddenBatchOf(offsets, 10))
+    host.append(batchOf(1, 10))
+  }
+  await host.flush()
+  await host.log.close()
+  const { log } = await LogHost.open(input)
+  t.same([0, 20_000, 20_001, 70_001].map(offset => log.skipHidden(offset)), [0, 20_000, 70_001, 70_001])
 })
 
 t.test('a reset that a crash has interrupted keeps the visible start of the leader', async t => {
