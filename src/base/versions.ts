@@ -86,6 +86,12 @@ export const visibleOffsetsLevel = 14
  */
 export const admissionLevel = 14
 
+/**
+ * From this level on, logs hold what the control of jobs and schedules needs, such as debounce ids and the tokens of
+ * retries. Earlier versions cannot replay it.
+ */
+export const jobControlLevel = 14
+
 /** The level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -106,5 +112,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
   12: 'the console, the HTTP API and silences of alerts',
   13: 'schedules; conditions, priorities and compression of delayed messages; results, stored errors, flows, keys ' +
     'and limits of jobs; the release of ordered slots',
-  14: 'end offsets that follow the last message; removed brokers stay out until they are admitted'
+  14: 'end offsets that follow the last message; removed brokers stay out until they are admitted; cancelling, ' +
+    'debounce, search, strict rates, stack traces and trace context of jobs; control of schedules'
 }

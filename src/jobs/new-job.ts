@@ -13,4 +13,13 @@ export interface NewJob {
   readonly key?: string | undefined
   /** How long the job's result is kept after its completion. Only storages with results receive it, and never 0. */
   readonly keepMs?: number | undefined
+  /** How long the job may stay buried before it is cancelled. Only storages with control receive it, and never 0. */
+  readonly keepFailedMs?: number | undefined
+  /**
+   * The job replaces the waiting job with this id, of up to 255 bytes. Only storages with control receive it, and never
+   * with a `uniqueId` or in a flow.
+   */
+  readonly debounceId?: string | undefined
+  /** The producer's trace context, in up to 1 KiB. A storage that cannot keep it ignores it. */
+  readonly trace?: string | undefined
 }

@@ -15,7 +15,7 @@ import type { NewJob } from './new-job.ts'
  * | `done` | a worker has completed it |
  * | `buried` | it is buried, and a kick makes it pending again |
  * | `failed` | a descendant is buried, until that is kicked; or it was buried itself with `onChildFailure: 'run'` |
- * | `cancelled` | it, or another job of its flow, was deleted without a reservation |
+ * | `cancelled` | it, or another job of its flow, was cancelled; or a debounced put has replaced it |
  * | `unknown` | it never existed, it has ended without `keep`, or its result has expired |
  */
 export type StatusState = 'pending' | 'done' | 'buried' | 'failed' | 'cancelled' | 'unknown'
@@ -56,6 +56,11 @@ export interface ResultStorage {
    *   them.
    */
   status(id: number, waiting?: AbortSignal): Promise<StoredStatus>
+  /**
+   * Returns the statuses of up to 1,000 jobs in their order, with far fewer requests than `status` would make. If a
+   * storage has this method, the queue polls with it. It gives a job's topic if it knows that.
+   */
+  statuses?(jobs: ReadonlyArray<{ readonly id: number, readonly topic?: string | undefined }>): Promise<StoredStatus[]>
 }
 
 /**
@@ -114,10 +119,12 @@ export interface StoredLimits {
   readonly keyConcurrency?: number | undefined
   /** The most reservations in each `perMs`, on average. `rate`, `perMs` and `burst` are given together. */
   readonly rate?: number | undefined
-  /** The period of `rate`, at most a minute. */
+  /** The period of `rate`, at most a day. */
   readonly perMs?: number | undefined
   /** The most reservations that an idle topic saves up. */
   readonly burst?: number | undefined
+  /** True if no period may have more than `rate` reservations. A storage that can ensure that ignores `burst`. */
+  readonly isStrict?: boolean | undefined
   /** When a reservation expires and the job has had this many attempts, the storage buries it. */
   readonly attemptsMax?: number | undefined
 }
@@ -130,8 +137,8 @@ export interface StoredLimits {
  *   keys that were served before. Jobs without a key share one key. A key that is at its
  *   limit is passed over, whatever its priority.
  * - An expired reservation no longer counts, at the latest after the next sweep.
- * - The rate is a token bucket that is charged when a job is claimed. It starts full, and setting the limits again
- *   does not refill it.
+ * - The rate is charged when a job is claimed. It is a sliding window if it is strict, and otherwise a token bucket
+ *   that starts full. Setting the limits again admits no further jobs.
  */
 export interface LimitStorage {
   /**
@@ -146,10 +153,17 @@ export interface LimitStorage {
 
 /** A schedule, as the queue passes it to its storage. */
 export interface NewSchedule {
-  /** The schedule's name, which is unique across all topics. */
+  /** The schedule's name, which is unique within the topic of its job. */
   readonly name: string
   /** The job that each tick puts. */
-  readonly job: Omit<NewJob, 'delayMs' | 'uniqueId'>
+  readonly job: Omit<NewJob, 'delayMs' | 'uniqueId' | 'debounceId' | 'trace'>
+  /**
+   * Makes the job the root of a flow. Followed by the root, `descendants` is the list that `putFlow` takes. Only
+   * storages with control of schedules receive it.
+   */
+  readonly flow?:
+    { readonly descendants: readonly NewFlowJob[], readonly onChildFailure: ChildFailurePolicy } |
+    undefined
   readonly timing: Timing
 }
 
@@ -162,6 +176,10 @@ export interface SeenSchedule {
   readonly nextTickMs: number
   /** How many ticks put no job, because they were missed or the last run had not ended. */
   readonly droppedTicks: number
+  /** The job that the schedule has put last, and its tick. The tick is unknown if an older version has put the job. */
+  readonly lastRun?: { readonly jobId: number, readonly tickMs?: number | undefined } | undefined
+  /** True while the schedule is paused. */
+  readonly isPaused?: boolean | undefined
 }
 
 /**
@@ -183,8 +201,13 @@ export interface ScheduleStorage {
    * @throws RingMQError  QUEUE_FULL if there are too many schedules
    */
   setSchedule(schedule: NewSchedule): Promise<void>
-  /** Deletes a schedule. The jobs that it has put stay. @returns false if there is none with this name */
-  deleteSchedule(name: string): Promise<boolean>
+  /**
+   * Deletes a schedule. The jobs that it has put stay.
+   *
+   * @returns false if there is no such schedule
+   * @throws RingMQError  INVALID_ARGUMENT if no topic is given, and several have a schedule with this name
+   */
+  deleteSchedule(name: string, topic?: string): Promise<boolean>
   /** Returns all schedules, in any order. */
   listSchedules(): Promise<SeenSchedule[]>
 }

@@ -20,69 +20,18 @@
  * The storage owns the clock, because processes that share jobs must agree on the time. A sweep therefore takes no time
  * as an argument, and returns a duration.
  *
- * Results, flows, limits and schedules are optional (storage-features.ts). A storage has a feature if it has the
- * feature's methods. Otherwise the queue throws `NOT_SUPPORTED`, and never passes the feature's options to the storage.
+ * Results, flows, limits, schedules and control are optional (storage-features.ts, storage-control.ts). A storage has a
+ * feature if it has the feature's methods. Otherwise the queue throws `NOT_SUPPORTED`, and never passes the feature's
+ * options to the storage.
  *
  * Objects that a storage returns omit the optional fields that do not apply, rather than setting them to undefined.
  */
-import type { JobTick } from '../base/timing/timing.ts'
 import type { NewJob } from './new-job.ts'
+import type { ControlStorage, ScheduleControlStorage } from './storage-control.ts'
 import type { FlowStorage, LimitStorage, ResultStorage, ScheduleStorage } from './storage-features.ts'
+import type { JobKey, JobState, SeenJob, StoredJob } from './stored-job.ts'
 
-export type { NewJob }
-
-/**
- * The state of a job between `put` and `delete`: waiting for its delay, waiting for a worker, held by a worker, or set
- * aside.
- */
-export type JobState = 'delayed' | 'ready' | 'reserved' | 'buried'
-
-/** Identifies a job. The key includes the topic, because a storage may keep each topic in a separate place. */
-export interface JobKey {
-  /** The job's id, which is unique across all topics. Ids increase from 1 and are never reused. */
-  readonly id: number
-  readonly topic: string
-}
-
-/** A job, as a storage returns it. */
-export interface StoredJob extends JobKey {
-  readonly body: Buffer
-  readonly priority: number
-  /** The time to run: how long a worker may hold the job without touching it. */
-  readonly ttrMs: number
-  /**
-   * How often the job was reserved since it was put, or since it last left the buried state. Postponed reservations do
-   * not count.
-   */
-  readonly attempts: number
-  /**
-   * How many of the attempts ended without an outcome, because the TTR expired or the worker was lost. A reserved job
-   * has therefore failed `attempts - 1 - crashes` times. Undefined if the storage does not count crashes.
-   */
-  readonly crashes?: number | undefined
-  /** The fairness key that the job was put with. */
-  readonly key?: string | undefined
-  /** True if the job's result will be stored, because it was put with `keep` or is a child in a flow. */
-  readonly keepsResult?: boolean | undefined
-  /** The schedule that has put the job, and the tick that it runs for. */
-  readonly schedule?: JobTick | undefined
-}
-
-/** A job that was inspected without reserving it. */
-export interface SeenJob extends StoredJob {
-  readonly state: JobState
-  /** True while a job of a flow waits for its children. Its state is then `delayed`, with or without a delay. */
-  readonly isBlocked?: boolean | undefined
-  /**
-   * The time until a delayed job is due or a reservation expires. It is 0 in other states, and once the time has
-   * passed.
-   */
-  readonly remainingMs: number
-  /** Why the job last failed: the `error` of a release or burial, or a fixed text after an expired TTR. */
-  readonly lastError?: string | undefined
-  /** The id of the job's parent in a flow. */
-  readonly parent?: number | undefined
-}
+export type { JobKey, JobState, NewJob, SeenJob, StoredJob }
 
 /**
  * The state that a job moves to. Without `priority`, the job keeps its current one. A job that leaves the buried state
@@ -91,25 +40,39 @@ export interface SeenJob extends StoredJob {
  * `postpone` refunds the attempt of the reservation. It has no effect on a job that is not reserved.
  *
  * `error` (1 to 256 bytes) becomes the job's last error. Without it the job keeps the one it has, also when it is
- * kicked or postponed.
+ * kicked or postponed. `stack` (at most 4 KiB) belongs to `error`, so each new error replaces or removes it. Stack
+ * traces have their own budget of 64 MiB, and at most a sixteenth of the storage. Beyond it, only the error is stored.
  *
  * `deleted` with a token completes the job. `result` (at most 64 KiB) is stored if the job keeps its result, and is
- * ignored otherwise. `isResultDropped` says that the handler returned a result that cannot be stored.
+ * ignored otherwise. `isResultDropped` says that the handler returned a result that cannot be stored. Without a token,
+ * `deleted` cancels the job, unless `isLate` says that a worker has done the job after its reservation had ended. That
+ * completes a job that is not blocked.
  */
 export type Outcome =
-  { readonly to: 'deleted', readonly result?: Buffer | undefined, readonly isResultDropped?: boolean | undefined } |
-  { readonly to: 'buried', readonly priority?: number | undefined, readonly error?: string | undefined } |
+  {
+    readonly to: 'deleted'
+    readonly result?: Buffer | undefined
+    readonly isResultDropped?: boolean | undefined
+    readonly isLate?: boolean | undefined
+  } |
+  {
+    readonly to: 'buried'
+    readonly priority?: number | undefined
+    readonly error?: string | undefined
+    readonly stack?: string | undefined
+  } |
   {
     readonly to: 'ready'
     readonly delayMs: number
     readonly priority?: number | undefined
     readonly postpone?: boolean | undefined
     readonly error?: string | undefined
+    readonly stack?: string | undefined
   }
 
 /** How many jobs are in each state. Finished jobs whose results are kept do not count. */
 export type JobCounts = Readonly<Record<JobState, number>> & {
-  /** The jobs that wait for their children, and are counted in no other state. It is omitted if there are none. */
+  /** The jobs that wait for other jobs, and are counted in no other state. It is omitted if there are none. */
   readonly blocked?: number
   /** How many of the blocked jobs have a buried descendant. It is omitted if there are none. */
   readonly failed?: number
@@ -118,7 +81,10 @@ export type JobCounts = Readonly<Record<JobState, number>> & {
 /**
  * The place where a queue keeps its jobs. Programs pass a storage to `new JobQueue()`, and need not call it themselves.
  */
-export interface JobStorage extends Partial<ResultStorage & FlowStorage & LimitStorage & ScheduleStorage> {
+export interface JobStorage
+  extends
+    Partial<ResultStorage & FlowStorage & LimitStorage & ScheduleStorage & ControlStorage & ScheduleControlStorage>
+{
   /** Whether other processes may put jobs too, so that waiting workers must poll the storage. */
   readonly isShared: boolean
   /**

@@ -8,8 +8,15 @@ export const jobBounds = {
   bodyBytesMax: 16 * 2 ** 20,
   /** The text of a worker's error is cut to this size. */
   errorBytesMax: 256,
+  stackBytesMax: 4096,
+  /** The budget for the stack traces of all jobs. */
+  stacksBytesMax: 64 * 2 ** 20,
+  traceBytesMax: 1024,
+  debounceIdBytesMax: 255,
+  pausedTubesMax: 10_000,
   keyBytesMax: 200,
   keepMsMax: 7 * 24 * 3_600_000,
+  keepFailedMsMax: 365 * 24 * 3_600_000,
   resultBytesMax: 64 * 1024,
   progressBytesMax: 1024,
   flowJobsMax: 10_000,
@@ -17,7 +24,7 @@ export const jobBounds = {
   childrenMax: 1000,
   /** The number of jobs on the longest path from a flow's root to a leaf. */
   flowDepthMax: 100,
-  ratePeriodMsMax: 60_000,
+  ratePeriodMsMax: 24 * 3_600_000,
   /** The highest concurrency, rate or burst in a tube's limits. */
   limitMax: 2 ** 31 - 1,
   /** A broker's row counts attempts in 16 bits, so a higher limit would never be reached. */
