@@ -1,4 +1,6 @@
 /** Reads a flow from JSON: a job with `children`, whose fields are named after the flags of `jobs put`. */
+import { digitsOf } from '../../base/text/exact-json.ts'
+import { JsonText, parseKeeping } from '../../base/text/json-text.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { decodeText } from '../../base/text/text-encoding.ts'
 import { flattenFlow, type FlowNode } from '../../client/jobs/flow-tree.ts'
@@ -13,24 +15,27 @@ const errorOf = (problem: string): CliError => new CliError(problem, exitCode.us
 export function parseFlow (bytes: Uint8Array): NewJob[] {
   let tree: unknown
   try {
-    tree = JSON.parse(decodeText(bytes))
+    tree = parseKeeping(decodeText(bytes), path => path.at(-1) === 'body')
   } catch (error) {
     throw errorOf(`the flow is not JSON: ${(error as Error).message}`)
   }
   const { onChildFailure = 'fail', ...root } = objectAt(tree, '')
   if (onChildFailure !== 'fail' && onChildFailure !== 'run') {
-    reject('onChildFailure', String(onChildFailure), 'fail, run')
+    reject('onChildFailure', digitsOf(onChildFailure) ?? String(onChildFailure), 'fail, run')
   }
   return flattenFlow(root, { read: readJob, errorOf }).map(job => ({ ...job, onChildFailure }))
 }
 
+/** Leaves out the fields that are null, as many serializers write those that are not set. */
 function objectAt (node: unknown, path: string): Record<string, unknown> {
-  if (typeof node === 'object' && node !== null && !Array.isArray(node)) return node as Record<string, unknown>
+  if (typeof node === 'object' && node !== null && !Array.isArray(node) && digitsOf(node) === undefined) {
+    return Object.fromEntries(Object.entries(node).filter(([, value]) => value !== null))
+  }
   throw errorOf(`${path.slice(0, -1) || 'the flow'} must be an object such as {"tube": "emails", "body": "hello"}`)
 }
 
 function readJob (node: unknown, path: string): FlowNode<NewJob> {
-  const { tube, body = '', children = [], ...options } = objectAt(node, path)
+  const { tube, body, children = [], ...options } = objectAt(node, path)
   const flags: Record<string, string> = {}
   for (const [name, value] of Object.entries(options)) {
     if (name === 'onChildFailure') throw errorOf(`${path}${name}: only the root sets the policy of a flow`)
@@ -38,13 +43,13 @@ function readJob (node: unknown, path: string): FlowNode<NewJob> {
       const advice = suggestion(name, fields) || `; the fields are ${fields.join(', ')}`
       throw errorOf(`${path}${name} is not a field of a job${advice}`)
     }
-    if (typeof value !== 'string' && typeof value !== 'number') {
-      throw errorOf(`${path}${name} must be a text or a number`)
-    }
-    flags[name] = String(value)
+    const text = typeof value === 'string' || typeof value === 'number' ? String(value) : digitsOf(value)
+    if (text === undefined) throw errorOf(`${path}${name} must be a text or a number`)
+    flags[name] = text
   }
   if (typeof tube !== 'string') throw errorOf(`${path}tube must be the name of a tube`)
   if (!Array.isArray(children)) throw errorOf(`${path}children must be a list of jobs`)
-  const text = typeof body === 'string' ? body : JSON.stringify(body)
+  const json = body instanceof JsonText ? body.text : ''
+  const text = json.startsWith('"') ? JSON.parse(json) as string : json
   return { job: { ...parseJobShape(tube, flags, name => path + name), body: Buffer.from(text) }, children }
 }

@@ -52,8 +52,8 @@ export function addJobsCommands (program: Command): void {
         '  {"tube": "zip", "body": {"album": 7}, "keep": "1h",\n' +
         '   "children": [{"tube": "resize", "body": {"file": "cat.png"}}]}\n' +
         'Each job may have priority, delay, ttr, key and keep, as the flags of put. A body that is a string is ' +
-        'stored without its quotes, and any other as JSON. The root may have ownId, and "onChildFailure": "run" to ' +
-        'let parents ignore buried children.'
+        'stored without its quotes, and any other as typed, without its white space. The root may have ownId, and ' +
+        '"onChildFailure": "run" to let parents ignore buried children.'
     )
   add(
     'wait <ids...>',

@@ -1,5 +1,6 @@
 /** Serves the routes of /api/v1, and their OpenAPI document. */
 import { Hono } from 'hono'
+import { writeJson } from '../../base/text/json-text.ts'
 import { unlessAborted } from '../../client/arguments.ts'
 import { shown } from '../../client/errors/error.ts'
 import type { Door, DoorEnv } from '../door.ts'
@@ -49,6 +50,6 @@ async function respond ({ endpoint, handle }: Route, door: Door, request: Reques
 
 /** The line break keeps a shell's prompt apart from the output of curl. */
 const json = (value: unknown): Response =>
-  new Response(`${JSON.stringify(value)}\n`, {
+  new Response(`${writeJson(value)}\n`, {
     headers: { 'content-type': 'application/json', 'cache-control': 'no-store' }
   })

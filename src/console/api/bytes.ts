@@ -1,7 +1,8 @@
 /** Converts between bytes and their forms in JSON, and serves bytes as downloads. */
 import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../../base/buffers.ts'
-import { parseExactly } from './exact-json.ts'
+import { parseExactly } from '../../base/text/exact-json.ts'
+import { type JsonPath, JsonText } from '../../base/text/json-text.ts'
 import { invalid } from './problem.ts'
 import type { Bytes, BytesIn } from './schemas/common.ts'
 
@@ -19,7 +20,8 @@ export function showBytes (bytes: Uint8Array, { as, truncate = Infinity }: Showi
   const facts = end < size ? { size, truncated: true } as const : { size }
   if (!isText) return { base64: bufferOf(bytes).toString('base64', 0, end), ...facts }
   const text = bufferOf(bytes).toString('utf8', 0, end)
-  return { ...(as === 'json' && end === size ? jsonIn(text) : undefined) ?? { text }, ...facts }
+  const isJson = as === 'json' && end === size && jsonIn(text) !== undefined
+  return { ...isJson ? { json: new JsonText(text) } : { text }, ...facts }
 }
 
 /** Deeper JSON could exhaust the stack of the console when it responds, or of the client that parses it. */
@@ -60,10 +62,18 @@ export const sizeOf = ({ key, value, headers }: Content): number =>
 /** Roughly the memory of a message or header without its bytes. */
 const overheadBytes = 200
 
+/**
+ * Chooses the fields of a request that are stored as typed: the `json` of a body, value or header. The key of a message
+ * is written anew, so that two spellings of it go to the same partition.
+ */
+export const isTypedJson = (path: JsonPath): boolean =>
+  path.at(-1) === 'json' && (path.at(-2) === 'body' || path.at(-2) === 'value' || path.at(-3) === 'headers')
+
 export function bytesFrom (given: BytesIn | null): Uint8Array | string | null {
   if (given === null || typeof given === 'string') return given
   if ('text' in given) return given.text
   if ('base64' in given) return Buffer.from(given.base64, 'base64')
+  if (given.json instanceof JsonText) return given.json.text
   if (!isShallow(given.json)) throw invalid(`json may be nested ${depthMax} levels deep; send deeper values as text`)
   return JSON.stringify(given.json)
 }

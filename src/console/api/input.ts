@@ -1,8 +1,9 @@
 /** Reads and validates the path, query and body of a request. */
 import * as v from 'valibot'
+import { parseKeeping } from '../../base/text/json-text.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { shown } from '../../client/errors/error.ts'
-import { parseExactly } from './exact-json.ts'
+import { isTypedJson } from './bytes.ts'
 import { invalid, Refusal } from './problem.ts'
 import { type Endpoint, type Fields, nameOf } from './schemas/endpoint.ts'
 
@@ -75,7 +76,7 @@ function converted ({ type }: Typed, text: string): unknown {
 function jsonOf (bytes: Uint8Array, contentType: string | null): unknown {
   const text = textOf(bytes, contentType)
   try {
-    return text.trim() === '' ? {} : parseExactly(text)
+    return text.trim() === '' ? {} : parseKeeping(text, isTypedJson)
   } catch (error) {
     // The parser's message can quote the body, which may hold a password.
     const place = /at position \d+/.exec(String(error))?.[0]

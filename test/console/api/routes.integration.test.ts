@@ -379,6 +379,25 @@ t.test('a flow runs within limits, and its results are read', async t => {
   await ok('PUT /tubes/resize/limits', {})
 })
 
+t.test('bodies, progress, results and messages stay as typed', async t => {
+  const typed = '{"id":1541815603606036481,"price":1.0,"10":-0,"2":1E3}'
+  const json = `"json":${typed}`
+  const { id } = await ok('POST /flows', `{"tube":"typed","keep":"1h","body":{${json}}}`)
+  t.equal((await api(`GET /jobs/${id}/body`)).text, typed)
+  const { text, json: { items: [{ token }] } } = await api('POST /tubes/typed/reserve?as=json')
+  t.match(text, json)
+  for (const part of ['progress', 'result']) {
+    await ok(`PUT /jobs/${id}/${part}?token=${token}`, typed)
+    t.match((await api(`GET /jobs/${id}/status?as=json`)).text, `"${part}":{${json}`)
+  }
+
+  const message = `{"key":{"json":1.0},"value":{${json}},"headers":{"json":{${json}}}}`
+  await ok('POST /topics/typed/messages/batch', `{"messages":[${message}]}`)
+  t.has((await ok('GET /topics/typed/messages')).items, [
+    { key: { text: '1' }, value: { text: typed }, headers: [{ name: 'json', value: { text: typed } }] }
+  ])
+})
+
 t.test('dead letters are grouped by error, and redriven by group', async t => {
   const letters = client.deadLetters({ topic: 'live', group: 'a/b', retry: { maxRetries: 0 } })
   const errors = ['order 17 is unknown', 'order 4711 is unknown', 'order 5 is unknown', 'HTTP 503 <b>']

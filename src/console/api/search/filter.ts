@@ -1,9 +1,9 @@
 /** The filters of a search. They are data, never code or regular expressions, so their cost is linear. */
 import { bufferOf } from '../../../base/buffers.ts'
+import { digitsOf } from '../../../base/text/exact-json.ts'
 import { shown } from '../../../client/errors/error.ts'
 import type { ReceivedMessage } from '../../../client/reader/fetched-messages.ts'
 import { jsonIn } from '../bytes.ts'
-import { digitsOf } from '../exact-json.ts'
 import { invalid } from '../problem.ts'
 
 export interface FilterQuery {

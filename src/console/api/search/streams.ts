@@ -1,4 +1,5 @@
 /** The responses that go on while the client reads them: tails and exports. */
+import { writeJson } from '../../../base/text/json-text.ts'
 import { systemClock } from '../../../base/clock.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
@@ -65,7 +66,7 @@ export async function tail (door: Door, topic: string, query: TailQuery): Promis
 }
 
 /** JSON has no line breaks, so no message can end an event or forge one. */
-const event = (name: string, data: object): string => `event: ${name}\ndata: ${JSON.stringify(data)}\n\n`
+const event = (name: string, data: object): string => `event: ${name}\ndata: ${writeJson(data)}\n\n`
 
 async function* tailEvents (
   door: Door,
@@ -139,7 +140,7 @@ export async function download (door: Door, topic: string, query: ExportQuery): 
     if (format === 'csv') yield csvHead
     for (let [page, left] = [firstPage, limit];; page = await nextPage(left)) {
       const messages = page.items.map(found => showMessage(found, query))
-      yield messages.map(format === 'csv' ? csvLine : message => `${JSON.stringify(message)}\n`).join('')
+      yield messages.map(format === 'csv' ? csvLine : message => `${writeJson(message)}\n`).join('')
       left -= messages.length
       if (page.done || left === 0) return
     }
@@ -156,11 +157,11 @@ function csvLine ({ partition, offset, timestamp, key, value, headers }: Message
     bytes === null
       ? ['', 'null']
       : [
-        csvCell(bytes.base64 ?? bytes.text ?? JSON.stringify(bytes.json)),
+        csvCell(bytes.base64 ?? bytes.text ?? writeJson(bytes.json)),
         bytes.base64 === undefined ? 'text' : 'base64'
       ]
   const time = new Date(timestamp).toJSON() ?? ''
-  return `${[partition, offset, time, ...cells(key), ...cells(value), csvCell(JSON.stringify(headers))].join()}\r\n`
+  return `${[partition, offset, time, ...cells(key), ...cells(value), csvCell(writeJson(headers))].join()}\r\n`
 }
 
 /**

@@ -1,0 +1,35 @@
+import t from 'tap'
+import { parseFlow } from '../../../src/cli/jobs/flow-file.ts'
+
+const flow = `{
+  "tube": "refund", "ownId": 1541815603606036481, "priority": 5.0,
+  "body": { "order": 1541815603606036481, "amount": 1.0, "10": "é", "2": [] },
+  "children": [{ "tube": "a", "body": "a \\"text\\"" }, { "tube": "a", "body": null }, { "tube": "a" }]
+}
+`
+
+t.test('bodies and ids stay as typed, however the file was saved', async t => {
+  const windows = `\uFEFF${flow.replaceAll('\n', '\r\n')}`
+  for (const bytes of [Buffer.from(flow), Buffer.from(windows), Buffer.from(windows, 'utf16le')]) {
+    const jobs = parseFlow(bytes)
+    t.same(jobs.map(({ body }) => String(body)), [
+      'a "text"',
+      'null',
+      '',
+      '{"order":1541815603606036481,"amount":1.0,"10":"é","2":[]}'
+    ])
+    t.hasStrict(jobs.at(-1), { uniqueId: '1541815603606036481', priority: 5 })
+  }
+})
+
+t.test('an option that is null counts as absent', async t => {
+  t.same(
+    parseFlow(Buffer.from('{"tube":"a","key":null,"children":null,"onChildFailure":null}')),
+    parseFlow(Buffer.from('{"tube":"a"}'))
+  )
+})
+
+t.test('a large number in the wrong place is explained', async t => {
+  t.throws(() => parseFlow(Buffer.from('1541815603606036481')), /the flow must be an object/)
+  t.throws(() => parseFlow(Buffer.from('{"tube":"a","onChildFailure":1e999}')), /allowed: fail, run/)
+})
