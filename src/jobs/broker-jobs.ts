@@ -14,27 +14,29 @@ export function tubeOf (topic: string): string {
 }
 
 export function stored (
-  { id, tube, body, priority, ttrMs, attempts, crashes, key, keepsResult, runKey }: ClaimedJob
+  { id, tube, body, priority, ttrMs, attempts, crashes, key, keepsResult, runKey, trace }: ClaimedJob
 ): StoredJob {
   const job = { id, topic: tube, body: bufferOf(body), priority, ttrMs, attempts, crashes }
-  if (key === '' && !keepsResult && runKey === '') return job
+  if (key === '' && !keepsResult && runKey === '' && trace === '') return job
   return {
     ...job,
     ...key !== '' && { key },
     ...keepsResult && { keepsResult },
-    ...runKey !== '' && { schedule: tickOfRunKey(runKey) }
+    ...runKey !== '' && { schedule: tickOfRunKey(runKey) },
+    ...trace !== '' && { trace }
   }
 }
 
 /** Returns no job for one that is done, because a storage shows only the status of such a job. */
 export function seen (job: JobSeen): SeenJob[] {
-  const { state, remainingMs, lastError, parent } = job
+  const { state, remainingMs, lastError, stack, parent } = job
   if (state === 'done') return []
   return [{
     ...stored(job),
     ...seenState(state === 'failed' ? 'blocked' : state),
     remainingMs,
     ...lastError !== '' && { lastError },
+    ...stack !== '' && { stack },
     ...parent !== 0 && { parent }
   }]
 }
@@ -65,5 +67,5 @@ export const countsOf = ({ delayed, ready, reserved, buried, blocked, failed }: 
 
 export function storedLimits (limits: TubeLimits): StoredLimits {
   const entries = Object.entries({ ...limits, burst: limits.burst || limits.rate })
-  return Object.fromEntries(entries.filter(([, limit]) => limit !== 0))
+  return Object.fromEntries(entries.filter(([, limit]) => limit !== 0 && limit !== false))
 }

@@ -10,6 +10,7 @@ import { RingMQError } from '../client/errors/error.ts'
 import type { Finished, JobClient, JobToFinish } from '../client/jobs/job-client.ts'
 import { sleep } from '../client/timers.ts'
 import { countsOf, seen, stored, storedChild, storedLimits, storedStatus, tubeOf } from './broker-jobs.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage } from './storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -39,11 +40,22 @@ const putBytesMax = 16 * 2 ** 20
 /** How long `close()` waits for calls in flight. */
 const closeMsMax = 1000
 
+/** The clusters of {@link storageOn}, by the options that stand for them. This keeps them out of the public types. */
+const lentClusters = new WeakMap<BrokerStorageOptions, () => Promise<Cluster>>()
+
+/** Returns a storage that uses the connections of an existing client, and leaves them open when it closes. */
+export function storageOn (open: () => Promise<Cluster>): BrokerStorage {
+  const options = { brokers: [] }
+  lentClusters.set(options, open)
+  return new BrokerStorage(options)
+}
+
 /** Stores jobs in a cluster of brokers, where beanstalkd clients can see them too. */
 export class BrokerStorage implements JobStorage {
   readonly isShared = true
   readonly canWait = true
-  readonly #options: ClusterOptions
+  readonly #source: ClusterOptions | (() => Promise<Cluster>)
+  /** Undefined if the cluster is lent. */
   #cluster: Cluster | undefined
   #jobs: JobClient | undefined
   readonly #finishes = new TurnBatch((jobs: JobToFinish[]) => this.#client(client => client.finish(jobs)))
@@ -57,7 +69,7 @@ export class BrokerStorage implements JobStorage {
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: BrokerStorageOptions) {
-    this.#options = clusterAt(options)
+    this.#source = lentClusters.get(options) ?? clusterAt(options)
   }
 
   async open (): Promise<void> {
@@ -67,11 +79,12 @@ export class BrokerStorage implements JobStorage {
       import('../client/cluster/cluster.ts'),
       import('../client/jobs/job-client.ts')
     ])
+    const source = typeof this.#source === 'function' ? await this.#source() : this.#source
     await this.#closing
     if (this.#closes !== closes) throw new ClosedError()
+    this.#jobs?.close()
     this.#cluster?.close()
-    this.#cluster = new Cluster(this.#options)
-    this.#jobs = new JobClient(this.#cluster)
+    this.#jobs = new JobClient(source instanceof Cluster ? source : this.#cluster = new Cluster(source))
     try {
       // The first request makes the brokers create the job queue if it does not exist.
       await this.#request(async client => await client.reach(), { opens: true })
@@ -84,10 +97,15 @@ export class BrokerStorage implements JobStorage {
   /** Calls in flight get a second to finish. Then they fail with CLOSED, as waiting claims and later calls do. */
   async close (): Promise<void> {
     this.#closes++
-    const cluster = this.#cluster
+    const [jobs, cluster] = [this.#jobs, this.#cluster]
     this.#flush()
     this.#jobs = this.#cluster = undefined
-    if (cluster !== undefined) this.#closing = this.#drain().then(() => cluster.close())
+    if (jobs !== undefined) {
+      this.#closing = this.#drain().then(() => {
+        jobs.close()
+        cluster?.close()
+      })
+    }
     await this.#closing
   }
 
@@ -98,8 +116,12 @@ export class BrokerStorage implements JobStorage {
   }
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
+    return (await this.add(jobs)).map(({ id }) => id)
+  }
+
+  async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
     const toPut = jobs.map(({ topic, ...job }) => ({ ...job, tube: tubeOf(topic) }))
-    const ids: number[] = []
+    const added: AddedJob[] = []
     for (let start = 0; start < toPut.length;) {
       let end = start + 1
       for (
@@ -107,12 +129,10 @@ export class BrokerStorage implements JobStorage {
         end < toPut.length && (bytes += toPut[end]!.body.length) <= putBytesMax;
       ) end++
       const put = toPut.slice(start, end)
-      ids.push(
-        ...(await this.#request(async client => await client.put(put), { full: fullErrors })).map(({ id }) => id)
-      )
+      added.push(...await this.#request(async client => await client.put(put), { full: fullErrors }))
       start = end
     }
-    return ids
+    return added
   }
 
   async claim (topics: readonly string[], count: number, token: string, waiting?: AbortSignal): Promise<StoredJob[]> {
@@ -127,8 +147,8 @@ export class BrokerStorage implements JobStorage {
   async finish ({ id, topic }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
     const number = token === undefined ? 0 : numberOf(token)
     if (outcome.to !== 'deleted') return await this.#finish({ id, token: number, ...outcome }, topic)
-    const { result: value, isResultDropped: resultDropped } = outcome
-    return await this.#finish({ id, token: number, to: 'deleted', value, resultDropped }, topic)
+    const { result: value, isResultDropped: resultDropped, isLate } = outcome
+    return await this.#finish({ id, token: number, to: 'deleted', value, resultDropped, isLate }, topic)
   }
 
   async extend ({ id, topic }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
@@ -160,18 +180,55 @@ export class BrokerStorage implements JobStorage {
   async status (id: number, waiting?: AbortSignal): Promise<StoredStatus> {
     if (waiting === undefined || waiting.aborted) return storedStatus(await this.#statuses.add(id))
     const status = await this.#client(client => client.wait(id, waiting), { waits: true })
-    return status === undefined ? { state: 'pending' } : storedStatus(status)
+    if (status === undefined) return { state: 'pending' }
+    return status.isGone ? { state: 'unknown' } : storedStatus(status)
+  }
+
+  async statuses (jobs: ReadonlyArray<{ readonly id: number }>): Promise<StoredStatus[]> {
+    return (await this.#request(async client => await client.statuses(jobs.map(({ id }) => id)))).map(storedStatus)
   }
 
   async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
+    return (await this.addFlow(jobs, onChildFailure)).id
+  }
+
+  async addFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
     const put = jobs.map(({ topic, ...job }) => ({ ...job, tube: tubeOf(topic), onChildFailure }))
-    return (await this.#request(async client => await client.put(put), { full: fullErrors })).at(-1)!.id
+    return (await this.#request(async client => await client.put(put), { full: fullErrors })).at(-1)!
   }
 
   async children (id: number): Promise<StoredChild[]> {
     const [children, { state }] = await Promise.all([this.#children.add(id), this.#statuses.add(id)])
     // For the console, the brokers also list those children of a finished job that they still have.
     return state === 'done' ? [] : children.map(storedChild)
+  }
+
+  async cancel (id: number): Promise<Cancellation> {
+    return await this.#request(async client => await client.cancel(id))
+  }
+
+  async findId (topic: string, uniqueId: string): Promise<number | undefined> {
+    return await this.#request(async client => await client.findId(tubeOf(topic), uniqueId))
+  }
+
+  async setPaused (topic: string, isPaused: boolean): Promise<void> {
+    await this.#request(async client => await client.pause(tubeOf(topic), isPaused ? Infinity : 0), {
+      full: fullErrors
+    })
+  }
+
+  async isPaused (topic: string): Promise<boolean> {
+    const [tube] = await this.#request(async client => await client.tubes(tubeOf(topic)))
+    return tube !== undefined && tube.pauseLeftMs > 0
+  }
+
+  async failed (topic: string, count: number): Promise<SeenJob[]> {
+    return (await this.#request(async client => await client.first(tubeOf(topic), 'failed', count))).flatMap(seen)
+  }
+
+  async search (topic: string, search: JobSearch): Promise<SearchPage> {
+    const { jobs, cursor } = await this.#request(async client => await client.search(tubeOf(topic), search))
+    return { jobs: jobs.flatMap(seen), ...cursor !== undefined && { cursor } }
   }
 
   async setLimits (topic: string, limits: StoredLimits): Promise<void> {

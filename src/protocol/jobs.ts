@@ -1,6 +1,6 @@
 /** The fields and codes that the job APIs share. */
-import { schedulesLevelProblem } from '../base/versions.ts'
-import { bool, byteString, int16, int32, int64, int8, string } from './schema.ts'
+import { jobControlLevel, schedulesLevelProblem } from '../base/versions.ts'
+import { bool, byteString, int16, int32, int64, int8, string, struct } from './schema.ts'
 
 /** The most jobs or ids in one list of a request. */
 export const requestJobsMax = 10_000
@@ -10,11 +10,31 @@ export const jobStates = ['ready', 'delayed', 'reserved', 'buried', 'blocked', '
 export const jobOutcomes = [undefined, 'completed', 'failed', 'cancelled'] as const
 export const childFailurePolicies = [undefined, 'fail', 'run'] as const
 export const finishActions = ['deleted', 'ready', 'buried', 'extended'] as const
+export const cancellations = ['unknown', 'cancelled', 'finished'] as const
 export const tubeHolds = [undefined, 'pause', 'concurrency', 'rate', 'keyConcurrency'] as const
 
 /** Explains why a cluster at this feature level rejects a request, or returns undefined if it does not. */
 export const jobLevelProblem = (featureLevel: number): string | undefined =>
   schedulesLevelProblem('results, progress, keys, flows and limits of jobs', featureLevel)
+
+/** The same for the control of jobs. */
+export function controlLevelProblem (featureLevel: number): string | undefined {
+  if (featureLevel >= jobControlLevel) return undefined
+  return 'cancelling, debounce, search, expiry of failed jobs, pauses without end and rate periods above a minute ' +
+    `need feature level ${jobControlLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
+}
+
+/** Identifies a call in all its attempts, so that it takes effect once. It is ignored below feature level 14. */
+export const retryToken = struct({
+  /** A random name of the client's process, of 1 to 32 letters, digits, `-` and `_`. */
+  sender: string(),
+  /** The number of the call. A sender's later calls have higher numbers. */
+  sequence: int64(),
+  /** The time since the call began, or 0 in its first attempt. */
+  ageMs: int64(),
+  /** How long the client keeps trying. The leader remembers the call a minute longer, but at most for a day. */
+  timeoutMs: int64()
+}).nullable()
 
 export const jobsError = {
   throttleTimeMs: int32().or(0),
@@ -36,7 +56,9 @@ export const reservedJob = {
   /** Whether the broker would store the job's result. */
   keepsResult: bool().tagged(3),
   /** If a schedule has put the job, `NAME@TICK`: its name, and the tick in milliseconds since 1970. */
-  runKey: string().tagged(12)
+  runKey: string().tagged(12),
+  /** The producer's trace context, or empty. Only a reservation returns it. */
+  trace: string().tagged(13)
 }
 
 export const jobStatus = {
@@ -50,7 +72,9 @@ export const jobStatus = {
   /** Whether the job had a result that could not be stored. */
   resultDropped: bool().tagged(0),
   progress: byteString().nullable().tagged(1),
-  lastError: string().tagged(2)
+  lastError: string().tagged(2),
+  /** Whether the job has ended during a wait, and neither it nor its result is kept. */
+  isGone: bool().tagged(3)
 }
 
 /** The limits of a tube, for all workers together. 0 means unlimited. */
@@ -63,5 +87,7 @@ export const tubeLimits = {
   perMs: int32().or(0),
   burst: int32().or(0),
   /** A job that loses its worker or exceeds its time to run is buried once it has had this many attempts. */
-  attemptsMax: int32().or(0)
+  attemptsMax: int32().or(0),
+  /** Whether no period may have more than `rate` reservations, whatever `burst` is. It is ignored below level 14. */
+  isStrict: bool().tagged(0)
 }

@@ -31,6 +31,9 @@ export const jobBounds = {
   attemptsMax: 0xffff
 } as const
 
+/** The time that is reported for a pause without end. It is the longest that beanstalkd can state. */
+export const endlessPauseMs = 1000 * (2 ** 32 - 1)
+
 export const jobDefaults = { priority: 1024, ttrMs: 60_000 } as const
 
 export const isTubeName = (name: string): boolean => name !== '' && Buffer.byteLength(name) <= jobBounds.tubeBytesMax

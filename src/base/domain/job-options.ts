@@ -7,6 +7,10 @@ export interface JobOptions {
   /** The index of the job's parent in the same list. */
   readonly parent?: number | undefined
   readonly onChildFailure?: 'fail' | 'run' | undefined
+  /** How long the job may stay buried before it is cancelled. */
+  readonly keepFailedMs?: number | undefined
+  /** The job replaces the tube's waiting job with this id. */
+  readonly debounceId?: string | undefined
 }
 
 interface CheckedJob extends JobOptions {
@@ -22,8 +26,12 @@ interface Subtree {
   depth: number
 }
 
-export const hasOptions = ({ key, keepMs, parent, onChildFailure }: JobOptions): boolean =>
-  key !== undefined || keepMs !== undefined || parent !== undefined || onChildFailure !== undefined
+export const hasControlOptions = ({ keepFailedMs, debounceId }: JobOptions): boolean =>
+  keepFailedMs !== undefined || debounceId !== undefined
+
+export const hasOptions = (job: JobOptions): boolean =>
+  job.key !== undefined || job.keepMs !== undefined || job.parent !== undefined || job.onChildFailure !== undefined ||
+  hasControlOptions(job)
 
 /** Returns why the jobs cannot be put together, or undefined if they can. */
 export function problemOfJobs (jobs: readonly CheckedJob[]): string | undefined {
@@ -35,7 +43,8 @@ export function problemOfJobs (jobs: readonly CheckedJob[]): string | undefined 
     own.jobs++
     own.depth++
     own.bytes += job.body.length
-    const problem = problemOfOptions(job) ?? problemOfParent(job, index, jobs) ?? problemOfSubtree(own)
+    const problem = problemOfOptions(job) ?? problemOfDebounce(job, own) ?? problemOfParent(job, index, jobs) ??
+      problemOfSubtree(own)
     if (problem !== undefined) return problem
     if (job.parent === undefined) continue
     const parent = subtrees.get(job.parent) ?? { children: 0, jobs: 0, bytes: 0, depth: 0 }
@@ -48,12 +57,26 @@ export function problemOfJobs (jobs: readonly CheckedJob[]): string | undefined 
   return undefined
 }
 
-function problemOfOptions ({ key = '', keepMs = 0 }: JobOptions): string | undefined {
-  const { keyBytesMax, keepMsMax } = jobBounds
+function problemOfOptions ({ key = '', keepMs = 0, keepFailedMs = 0 }: JobOptions): string | undefined {
+  const { keyBytesMax, keepMsMax, keepFailedMsMax } = jobBounds
   const keyBytes = Buffer.byteLength(key)
   if (keyBytes > keyBytesMax) return `a job's key has ${keyBytes} bytes; the limit is ${keyBytesMax}`
   if (keepMs < 0 || keepMs > keepMsMax) return `a job cannot be kept for ${keepMs} ms; the limit is seven days`
+  if (keepFailedMs < 0 || keepFailedMs > keepFailedMsMax) {
+    return `a failed job cannot be kept for ${keepFailedMs} ms; the limit is 365 days`
+  }
   return undefined
+}
+
+function problemOfDebounce ({ debounceId, ownId, parent }: CheckedJob, { children }: Subtree): string | undefined {
+  if (debounceId === undefined) return undefined
+  const { debounceIdBytesMax } = jobBounds
+  const bytes = Buffer.byteLength(debounceId)
+  if (bytes === 0 || bytes > debounceIdBytesMax) {
+    return `a debounce id has 1 to ${debounceIdBytesMax} bytes, not ${bytes}`
+  }
+  if (ownId !== '') return 'a job cannot have both a debounce id and an idempotency key'
+  return parent !== undefined || children > 0 ? 'a job of a flow cannot have a debounce id' : undefined
 }
 
 function problemOfParent (job: CheckedJob, index: number, jobs: readonly CheckedJob[]): string | undefined {

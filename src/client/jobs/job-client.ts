@@ -1,15 +1,18 @@
 /**
  * The client of a cluster's job queue. Requests go to the queue's leader, and are retried after a leader change or a
- * lost response. A put that may have been stored is retried only if all its jobs have idempotency keys. A kick that may
- * have taken effect is never retried.
+ * lost response. A retry token makes a change take effect once. It costs a row, so a put has one only if it is
+ * debounced or all its jobs have idempotency keys. Other puts, and the kick of a tube, are not retried once they may
+ * have taken effect.
  */
 import { systemClock } from '../../base/clock.ts'
 import { Operation, ResourceType, tubeResource } from '../../base/domain/acl.ts'
 import { ErrorCode, errorName } from '../../base/domain/error-code.ts'
-import { hasOptions, type JobOptions } from '../../base/domain/job-options.ts'
+import { endlessPauseMs } from '../../base/domain/job-bounds.ts'
+import { hasControlOptions, hasOptions, type JobOptions } from '../../base/domain/job-options.ts'
 import { securityLevel } from '../../base/versions.ts'
 import type { RequestOf, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { explainAccess } from '../../protocol/apis/explain-access.ts'
+import { jobCancel } from '../../protocol/apis/job-cancel.ts'
 import { jobChildren } from '../../protocol/apis/job-children.ts'
 import { jobFind } from '../../protocol/apis/job-find.ts'
 import { jobFinish } from '../../protocol/apis/job-finish.ts'
@@ -19,6 +22,7 @@ import { jobReserve } from '../../protocol/apis/job-reserve.ts'
 import { jobTubes } from '../../protocol/apis/job-tubes.ts'
 import { jobWait } from '../../protocol/apis/job-wait.ts'
 import {
+  cancellations,
   childFailurePolicies,
   finishActions,
   jobOutcomes,
@@ -35,6 +39,7 @@ import { JobRequests } from './job-requests.ts'
 import { type JobOutcome, type JobState, type JobStatus, statusOf } from './job-status.ts'
 import { JobWaits } from './job-waits.ts'
 import { JobWatcher } from './job-watcher.ts'
+import { type RetryTokens, retryTokens } from './retry-tokens.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 
 export type { JobState }
@@ -50,6 +55,8 @@ export interface NewJob extends JobOptions {
   readonly ttrMs: number
   /** An idempotency key of up to 255 bytes. No job is added while the tube has one with this key, in any state. */
   readonly uniqueId?: string | undefined
+  /** The producer's trace context. Brokers that cannot keep it ignore it. */
+  readonly trace?: string | undefined
 }
 
 export interface ClaimedJob {
@@ -70,6 +77,8 @@ export interface ClaimedJob {
   readonly keepsResult: boolean
   /** `NAME@TICK` if a schedule has put the job, or ''. */
   readonly runKey: string
+  /** The trace context that the job was put with, or ''. */
+  readonly trace: string
   readonly body: Uint8Array
 }
 
@@ -82,7 +91,7 @@ export interface SeenJob
   readonly onChildFailure: JobOptions['onChildFailure']
 }
 
-export type TubeLimits = Omit<RequestOf<typeof jobLimits>, 'tube'>
+export type TubeLimits = Omit<RequestOf<typeof jobLimits>, 'tube' | 'retry'>
 
 export interface TubeCounts extends Omit<ResponseToRead<typeof jobTubes>['tubes'][number], 'heldBy'> {
   /** Why the tube's ready jobs are not handed out. */
@@ -116,10 +125,22 @@ export interface JobToFinish {
   readonly postpone?: boolean | undefined
   /** Why the job is released or buried. */
   readonly error?: string | undefined
+  readonly stack?: string | undefined
+  /** Whether a deletion without a token completes the job, as a worker has done it after its reservation ended. */
+  readonly isLate?: boolean | undefined
   /** The result of a job that is `deleted` with its token, or the progress of one that is `extended`. */
   readonly value?: Uint8Array | undefined
   /** Whether the job has a result that cannot be sent. */
   readonly resultDropped?: boolean | undefined
+}
+
+export interface SearchStep {
+  /** The text that a job's body or last error must contain, in upper or lower case. */
+  readonly text: string
+  /** `delayed` includes the blocked and failed jobs. */
+  readonly state?: JobState | undefined
+  /** The cursor that the previous step has returned. */
+  readonly cursor?: string | undefined
 }
 
 export interface Finished {
@@ -154,25 +175,30 @@ export class JobClient {
    *   job are not stored, and have the id 0
    */
   async put (jobs: readonly NewJob[]): Promise<Array<{ id: number, isNew: boolean }>> {
-    const request = {
-      jobs: jobs.map(({ tube, priority, delayMs, ttrMs, uniqueId, body, key, keepMs, parent, onChildFailure }) => ({
-        tube,
-        priority,
-        delayMs,
-        ttrMs,
-        ownId: uniqueId,
-        body,
-        key,
-        keepMs,
-        parent,
-        onChildFailure: childFailurePolicies.indexOf(onChildFailure)
-      }))
-    }
-    const { ids, known } = await this.#requests.send(jobPut, () => request, {
+    const toPut = jobs.map(job => ({
+      tube: job.tube,
+      priority: job.priority,
+      delayMs: job.delayMs,
+      ttrMs: job.ttrMs,
+      ownId: job.uniqueId,
+      body: job.body,
+      key: job.key,
+      keepMs: job.keepMs,
+      parent: job.parent,
+      onChildFailure: childFailurePolicies.indexOf(job.onChildFailure),
+      trace: job.trace,
+      debounceId: job.debounceId,
+      keepFailedMs: job.keepFailedMs
+    }))
+    // Brokers that can debounce know retry tokens. Older ones need keys, and that of a root covers its descendants.
+    const canRepeat = jobs.some(({ debounceId }) => debounceId !== undefined) ||
+      jobs.every(({ uniqueId = '', parent }) => uniqueId !== '' || parent !== undefined)
+    const tokens = canRepeat ? this.#retryTokens() : undefined
+    const { ids, known } = await this.#requests.send(jobPut, isRetry => ({ jobs: toPut, retry: tokens?.(isRetry) }), {
       right: 'Write',
       needsLevel: jobs.some(hasOptions),
-      // The key of a flow's root covers its descendants.
-      canRepeat: jobs.every(({ uniqueId = '', parent }) => uniqueId !== '' || parent !== undefined)
+      needsControl: jobs.some(hasControlOptions),
+      canRepeat
     })
     const before = new Set(known)
     return ids.map((id, index) => ({ id, isNew: id !== 0 && !before.has(index) }))
@@ -238,13 +264,31 @@ export class JobClient {
     const done: Finished[] = []
     let open = [...jobs.keys()]
     let attempts = 0
-    await this.#requests.send(jobFinish, () => {
+    // The leader remembers the reservation that has completed a job, and a touch may take effect twice.
+    const tokens = jobs.map(({ token, to }) =>
+      to === 'extended' || (to === 'deleted' && token !== 0) ? undefined : this.#retryTokens()
+    )
+    await this.#requests.send(jobFinish, isRetry => {
       // On a retry, `isRepeated` may refer to an earlier attempt of this call, so only the first attempt reports it.
       attempts++
       return {
         jobs: open.map(index => {
-          const { id, token, to, delayMs = 0, priority = -1, postpone, error, value, resultDropped } = jobs[index]!
-          return { id, token, to: finishActions.indexOf(to), delayMs, priority, postpone, error, value, resultDropped }
+          const { id, token, to, delayMs = 0, priority = -1, postpone, error, stack, value, resultDropped, isLate } =
+            jobs[index]!
+          return {
+            id,
+            token,
+            to: finishActions.indexOf(to),
+            delayMs,
+            priority,
+            postpone,
+            error,
+            stack,
+            value,
+            resultDropped,
+            isLate,
+            retry: tokens[index]?.(isRetry)
+          }
         })
       }
     }, {
@@ -286,6 +330,38 @@ export class JobClient {
         user: this.#cluster.username
       })
     }
+  }
+
+  /**
+   * Cancels an unfinished job in any state, and the jobs of its flow that a deletion would reach.
+   * @throws BrokerError  TOPIC_AUTHORIZATION_FAILED if the client may see the job, but not delete it
+   */
+  async cancel (id: number): Promise<typeof cancellations[number]> {
+    const tokens = this.#retryTokens()
+    const options = { right: 'Delete', needsControl: true }
+    const { found } = await this.#requests.send(jobCancel, isRetry => ({ id, retry: tokens(isRetry) }), options)
+    return cancellations[found]!
+  }
+
+  /** Returns the id of the job that holds an idempotency key, which may be done. */
+  async findId (tube: string, uniqueId: string): Promise<number | undefined> {
+    if (uniqueId === '') return undefined
+    const request = { tube, ownId: uniqueId, allStates: true }
+    return (await this.#requests.send(jobFind, () => request, { right: 'Describe', needsControl: true })).jobs[0]?.id
+  }
+
+  /**
+   * Examines some of a tube's unfinished jobs. A search may return a job twice, because a new leader starts it again.
+   * @returns the matches, which may be none, and a cursor unless the search has ended
+   */
+  async search (
+    tube: string,
+    { text, state, cursor = '' }: SearchStep
+  ): Promise<{ jobs: SeenJob[], cursor: string | undefined }> {
+    const search = { text, inAnyState: state === undefined, cursor }
+    const request = { tube, state: jobStates.indexOf(state ?? 'ready'), withBody: true, allStates: true, search }
+    const found = await this.#requests.send(jobFind, () => request, { needsControl: true })
+    return { jobs: found.jobs.map(seen), cursor: found.cursor || undefined }
   }
 
   /** Returns a job without reserving it. */
@@ -363,10 +439,19 @@ export class JobClient {
       .kicked
   }
 
-  /** Stops handing out a tube's jobs for `pauseMs`; 0 ends a pause. @returns false if the tube does not exist */
+  /**
+   * Stops handing out a tube's jobs for `pauseMs`; 0 ends a pause. With Infinity, the tube need not exist.
+   * @returns false if the tube does not exist
+   */
   async pause (tube: string, pauseMs: number): Promise<boolean> {
+    const isEndless = pauseMs === Infinity
+    const request = { tube, pauseMs: isEndless ? endlessPauseMs : pauseMs, isEndless }
+    const tokens = this.#retryTokens()
     try {
-      await this.#requests.send(jobTubes, () => ({ tube, pauseMs }), { right: 'Alter' })
+      await this.#requests.send(jobTubes, isRetry => ({ ...request, retry: tokens(isRetry) }), {
+        right: 'Alter',
+        needsControl: isEndless
+      })
       return true
     } catch (error) {
       if (error instanceof BrokerError && error.code === errorName(ErrorCode.RESOURCE_NOT_FOUND)) return false
@@ -374,9 +459,25 @@ export class JobClient {
     }
   }
 
-  /** Replaces all limits of a tube. Those that are left out or 0 no longer apply. */
-  async setLimits (tube: string, limits: Omit<RequestToWrite<typeof jobLimits>, 'tube'>): Promise<void> {
-    await this.#requests.send(jobLimits, () => ({ ...limits, tube }), { right: 'Alter', needsLevel: true })
+  /** Replaces all limits of a tube. Those that are left out or 0 no longer apply. A rate without a burst is strict. */
+  async setLimits (tube: string, limits: Omit<RequestToWrite<typeof jobLimits>, 'tube' | 'retry'>): Promise<void> {
+    const { burst = 0, isStrict = burst === 0 } = limits
+    const tokens = this.#retryTokens()
+    await this.#requests.send(jobLimits, isRetry => ({ ...limits, isStrict, tube, retry: tokens(isRetry) }), {
+      right: 'Alter',
+      needsLevel: true
+    })
+  }
+
+  /** Fails all calls with CLOSED, and closes the connections of its waits. The cluster stays open. */
+  close (): void {
+    this.#requests.close()
+    this.#waits.close()
+    this.#watcher?.close()
+  }
+
+  #retryTokens (): RetryTokens {
+    return retryTokens(this.#cluster.timeoutMs)
   }
 }
 

@@ -7,6 +7,7 @@ import { ErrorCode } from '../../base/domain/error-code.ts'
 import { jobsTopic } from '../../base/domain/internal-topics.ts'
 import { jobTubes } from '../../protocol/apis/job-tubes.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
+import { ClosedError } from '../errors/connection-error.ts'
 import type { Cluster, PartitionInfo } from '../cluster/cluster.ts'
 import { requestExtension, type OwnFeature } from '../cluster/extension-apis.ts'
 
@@ -33,6 +34,7 @@ export class JobLeader {
   /** The replicas that were asked for the current leader and have not responded yet. */
   readonly #inFlight = new Set<number>()
   #checks = 0
+  #isClosed = false
   #timer: NodeJS.Timeout | undefined
 
   constructor (cluster: Cluster) {
@@ -41,6 +43,7 @@ export class JobLeader {
 
   /** Returns the node id of the leader. @throws BrokerError  LEADER_NOT_AVAILABLE */
   async find (): Promise<number> {
+    if (this.#isClosed) throw new ClosedError()
     if (this.#node !== noLeader) return this.#node
     return await (this.#finding ??= this.watch(noLeader, this.#lookUp()).finally(() => {
       this.#finding = undefined
@@ -62,11 +65,18 @@ export class JobLeader {
     this.#watched.add(watched)
     this.#timer ??= setInterval(() => this.#check(), checkMs).unref()
     step.then(resolve, reject)
+    if (this.#isClosed) reject(new ClosedError())
     try {
       return await promise
     } finally {
       this.#watched.delete(watched)
     }
+  }
+
+  /** Fails the requests in flight and all later ones. */
+  close (): void {
+    this.#isClosed = true
+    for (const { fail } of this.#watched) fail(new ClosedError())
   }
 
   async #lookUp (): Promise<number> {

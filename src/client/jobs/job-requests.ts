@@ -1,6 +1,7 @@
 /** Sends requests to the leader of the job queue, and retries them after a leader change or a lost response. */
 import { tubeResource } from '../../base/domain/acl.ts'
 import { ErrorCode, errorName } from '../../base/domain/error-code.ts'
+import { jobControlLevel, schedulesLevel } from '../../base/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -26,6 +27,8 @@ const deniedTube = new RegExp(`${tubeResource('')}(.*)$`, 's')
 interface StepOptions {
   /** Whether the request uses results, flows or limits, which older brokers lack. It is sent in its last version. */
   readonly needsLevel?: boolean
+  /** The same for the control of jobs, which came later. */
+  readonly needsControl?: boolean
   /** Whether to retry even if the request may have taken effect; true by default. */
   readonly canRepeat?: boolean
   /**
@@ -57,18 +60,22 @@ export class JobRequests {
     this.#leader = new JobLeader(cluster)
   }
 
+  close (): void {
+    this.#leader.close()
+  }
+
   /** @param request  builds the request for each attempt */
   send<A extends AnyApi> (
     api: A,
-    request: () => RequestToWrite<A>,
+    request: (isRetry: boolean) => RequestToWrite<A>,
     options: RequestOptions<A> = {}
   ): Promise<ResponseToRead<A>> {
-    const { right = 'Read', canRepeat = true, needsLevel = false, take } = options
+    const { right = 'Read', canRepeat = true, needsLevel = false, needsControl = false, take } = options
     return this.withLeader(
-      async connection => {
-        const response = await (needsLevel
-          ? connection.request(api, api.versions[1], request())
-          : requestExtension(connection, api, request(), jobsFeature))
+      async (connection, isRetry) => {
+        const response = await (needsLevel || needsControl
+          ? connection.request(api, api.versions[1], request(isRetry))
+          : requestExtension(connection, api, request(isRetry), jobsFeature))
         const { errorCode, errorMessage } = response as ResponseToRead<A> & ResponseError
         if (errorCode !== ErrorCode.NONE) {
           const isUnknown = !canRepeat && errorCode === ErrorCode.REQUEST_TIMED_OUT
@@ -91,25 +98,28 @@ export class JobRequests {
    * @param take  sees only the result of the current attempt, whereas an abandoned step keeps running
    */
   async withLeader<T> (
-    step: (connection: Connection) => Promise<T>,
-    { needsLevel = false, canRepeat = true, connect }: StepOptions,
+    step: (connection: Connection, isRetry: boolean) => Promise<T>,
+    { needsLevel = false, needsControl = false, canRepeat = true, connect }: StepOptions,
     take?: (result: T) => void
   ): Promise<T> {
     const leader = this.#leader
+    const level = needsControl ? jobControlLevel : needsLevel ? schedulesLevel : 0
     let isSent = false
+    let attempts = 0
     return await retrying(
       this.#cluster.timeoutMs,
       async inTime => {
         isSent = false
+        const isRetry = attempts++ > 0
         const node = await inTime(leader.find())
         try {
           const connection = await inTime(leader.watch(node, connect?.(node) ?? this.#cluster.to(node)))
           // Every request waits for a probe in flight, or it would overtake the one that has started the probe.
-          const probe = needsLevel ? this.#probes.start(connection) : this.#probes.inFlight(connection)
+          const probe = level > 0 ? this.#probes.start(connection, level) : this.#probes.inFlight(connection)
           if (probe !== undefined) await inTime(leader.watch(node, probe))
-          if (needsLevel) this.#probes.check(connection)
+          if (level > 0) this.#probes.check(connection, level)
           isSent = true
-          const inFlight = leader.watch(node, step(connection))
+          const inFlight = leader.watch(node, step(connection, isRetry))
           // Only a repeatable request that is not a long poll is abandoned at the deadline. An abandoned call fails
           // with the error of its previous attempt, which may wrongly imply that nothing was done.
           const result = await (canRepeat && connect === undefined ? inTime(inFlight) : inFlight)

@@ -17,6 +17,8 @@ export interface JobStatus {
   /** Undefined if the job has no result, or an empty one. */
   readonly result: Uint8Array | undefined
   readonly resultDropped: boolean
+  /** Whether the job has ended during a wait without being kept, so that any result of it is lost. */
+  readonly isGone: boolean
   readonly progress: Uint8Array | undefined
   readonly lastError: string | undefined
 }
@@ -30,6 +32,7 @@ export function statusOf (job: ReadOf<typeof jobStatus>): JobStatus {
     verdict: verdictOf(state, jobOutcomes[job.outcome]),
     result: job.result?.length ? job.result : undefined,
     resultDropped: job.resultDropped,
+    isGone: job.isGone,
     progress: job.progress?.length ? job.progress : undefined,
     lastError: job.lastError || undefined
   }

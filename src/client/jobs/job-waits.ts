@@ -20,6 +20,7 @@ export class JobWaits {
   /** The idle connections, which all lead to the same broker. */
   #idle: Pooled[] = []
   #used = 0
+  #idleMax = idleMax
 
   constructor (cluster: Cluster) {
     this.#cluster = cluster
@@ -61,8 +62,14 @@ export class JobWaits {
     }
   }
 
+  /** Closes the idle connections now, and the others when they are returned. */
+  close (): void {
+    this.#idleMax = 0
+    for (const { connection } of this.#idle.splice(0)) connection.close()
+  }
+
   #keep (pooled: Pooled): void {
-    if (this.#idle.push(pooled) > idleMax) this.#idle.shift()!.connection.close()
+    if (this.#idle.push(pooled) > this.#idleMax) this.#idle.shift()!.connection.close()
   }
 
   #takeIdle (node: number): Pooled | undefined {

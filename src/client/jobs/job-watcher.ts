@@ -74,6 +74,10 @@ export class JobWatcher {
     })
   }
 
+  close (): void {
+    this.#connections.close()
+  }
+
   #join (id: number, waiter: Waiter): void {
     const others = this.#waiters.get(id)
     this.#waiters.set(id, (others ?? new Set<Waiter>()).add(waiter))

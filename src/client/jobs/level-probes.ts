@@ -5,7 +5,7 @@
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { levelFeature, schedulesLevel } from '../../base/versions.ts'
 import { apiVersions } from '../../protocol/apis/api-versions.ts'
-import { jobLevelProblem } from '../../protocol/jobs.ts'
+import { controlLevelProblem, jobLevelProblem } from '../../protocol/jobs.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 
@@ -18,8 +18,8 @@ export class LevelProbes {
   }
 
   /** Returns undefined if the level is known to suffice. A lower one is asked for again, as an upgrade raises it. */
-  start (connection: Connection): Promise<void> | undefined {
-    if ((this.#levels.get(connection) ?? 0) >= schedulesLevel) return undefined
+  start (connection: Connection, level: number): Promise<void> | undefined {
+    if ((this.#levels.get(connection) ?? 0) >= level) return undefined
     const probe = this.#inFlight.get(connection) ??
       this.#probe(connection).finally(() => this.#inFlight.delete(connection))
     this.#inFlight.set(connection, probe)
@@ -27,8 +27,8 @@ export class LevelProbes {
   }
 
   /** @throws BrokerError  UNSUPPORTED_VERSION */
-  check (connection: Connection): void {
-    const problem = jobLevelProblem(this.#levels.get(connection) ?? 0)
+  check (connection: Connection, level: number): void {
+    const problem = (level > schedulesLevel ? controlLevelProblem : jobLevelProblem)(this.#levels.get(connection) ?? 0)
     if (problem !== undefined) throw new BrokerError(ErrorCode.UNSUPPORTED_VERSION, problem)
   }
 

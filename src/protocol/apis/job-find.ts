@@ -1,7 +1,7 @@
-/** Peeks at jobs: one job by its id, or the next jobs of a tube in a given state. */
+/** Peeks at jobs: one by its id or idempotency key, the next of a tube in a given state, or those with a text. */
 import { defineApi } from '../api.ts'
 import { jobsError, reservedJob } from '../jobs.ts'
-import { array, bool, byteString, int32, int64, int8, string } from '../schema.ts'
+import { array, bool, byteString, int32, int64, int8, string, struct } from '../schema.ts'
 
 export const jobFind = defineApi({
   key: 10043,
@@ -18,7 +18,17 @@ export const jobFind = defineApi({
     /** The maximum number of jobs when selecting by tube and state, at most 1,000. */
     limit: int32().or(1),
     /** Whether the client knows the states above 3. If not, it sees blocked and failed as delayed, and no done jobs. */
-    allStates: bool().tagged(0)
+    allStates: bool().tagged(0),
+    /** Selects the job of `tube` with this idempotency key. Like `search`, it needs feature level 14. */
+    ownId: string().tagged(1),
+    /** Examines up to 1,000 unfinished jobs of `tube`, and selects those whose body or last error has the text. */
+    search: struct({
+      text: string(),
+      /** Whether `state` is ignored. Otherwise, the delayed jobs include the blocked and failed ones. */
+      inAnyState: bool(),
+      /** The cursor of the previous response, or empty. */
+      cursor: string()
+    }).nullable().tagged(2)
   },
   response: {
     ...jobsError,
@@ -54,7 +64,13 @@ export const jobFind = defineApi({
       onChildFailure: int8().tagged(9),
       /** How a done job has ended. 0: it has not, 1: completed, 2: failed, 3: cancelled. */
       outcome: int8().tagged(10),
-      resultDropped: bool().tagged(11)
-    }).or([])
+      resultDropped: bool().tagged(11),
+      /** The stack trace of the last error. It is sent only with the body of a job that is selected by its id. */
+      stack: string().tagged(14),
+      debounceId: string().tagged(15),
+      keepFailedMs: int64().tagged(16)
+    }).or([]),
+    /** Where a search continues, or empty at its end. */
+    cursor: string().tagged(0)
   }
 })

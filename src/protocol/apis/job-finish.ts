@@ -4,7 +4,7 @@
  * Version 1 adds results and progress, and needs feature level 13.
  */
 import { defineApi } from '../api.ts'
-import { jobsError } from '../jobs.ts'
+import { jobsError, retryToken } from '../jobs.ts'
 import { array, bool, byteString, int16, int64, int8, string } from '../schema.ts'
 
 export const jobFinish = defineApi({
@@ -30,7 +30,12 @@ export const jobFinish = defineApi({
       /** Why the worker releases or buries the job. The leader keeps its first 256 bytes. */
       error: string().or('').tagged(1),
       /** Whether the worker has a result that it cannot send. */
-      resultDropped: bool().since(1).tagged(2)
+      resultDropped: bool().since(1).tagged(2),
+      /** The stack trace of `error`. From feature level 14 on, the leader keeps its first 4 KiB. */
+      stack: string().tagged(3),
+      /** Whether a deletion without a token completes the job, as a worker has done it after its reservation ended. */
+      isLate: bool().tagged(4),
+      retry: retryToken.tagged(5)
     })
   },
   response: {

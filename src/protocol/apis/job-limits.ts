@@ -1,6 +1,6 @@
 /** Replaces all limits of a tube, which need not exist. `jobTubes` reads them. */
 import { defineApi } from '../api.ts'
-import { jobsError, tubeLimits } from '../jobs.ts'
+import { jobsError, retryToken, tubeLimits } from '../jobs.ts'
 import { string } from '../schema.ts'
 
 export const jobLimits = defineApi({
@@ -8,6 +8,6 @@ export const jobLimits = defineApi({
   name: 'jobLimits',
   versions: [0, 0],
   flexibleSince: 0,
-  request: { tube: string(), ...tubeLimits },
+  request: { tube: string(), ...tubeLimits, retry: retryToken.tagged(1) },
   response: jobsError
 })

@@ -5,7 +5,7 @@
  * Version 1 adds keys, kept results and flows, and needs feature level 13.
  */
 import { defineApi } from '../api.ts'
-import { jobsError } from '../jobs.ts'
+import { jobsError, retryToken } from '../jobs.ts'
 import { array, byteString, int32, int64, int8, string } from '../schema.ts'
 
 export const jobPut = defineApi({
@@ -34,8 +34,15 @@ export const jobPut = defineApi({
       /** The index of the job's parent, a later job of this request that waits for it; or -1. */
       parent: int32().since(1).or(-1),
       /** The policy of the job's flow. 0 or 1: a buried child fails its parent, 2: the parent runs anyway. */
-      onChildFailure: int8().since(1).or(0)
-    })
+      onChildFailure: int8().since(1).or(0),
+      /** The producer's trace context, in up to 1 KiB. A broker that cannot keep it ignores it. */
+      trace: string().tagged(0),
+      /** The job replaces the tube's waiting job with this id, of up to 255 bytes. It needs feature level 14. */
+      debounceId: string().since(1).tagged(1),
+      /** How long the job may stay buried before it is cancelled, or 0 for ever. It needs feature level 14. */
+      keepFailedMs: int64().since(1).tagged(2)
+    }),
+    retry: retryToken.tagged(0)
   },
   response: {
     ...jobsError,

@@ -1,7 +1,7 @@
 /** Lists tubes, kicks the buried or delayed jobs of one tube, or pauses a tube. */
 import { defineApi } from '../api.ts'
-import { jobsError, tubeLimits } from '../jobs.ts'
-import { array, int32, int64, int8, string, struct } from '../schema.ts'
+import { jobsError, retryToken, tubeLimits } from '../jobs.ts'
+import { array, bool, int32, int64, int8, string, struct } from '../schema.ts'
 
 export const jobTubes = defineApi({
   key: 10044,
@@ -16,7 +16,11 @@ export const jobTubes = defineApi({
     /** The time for which no job of the tube can be reserved. 0 ends a pause, and -1 changes nothing. */
     pauseMs: int64().or(-1),
     /** The maximum number of tubes in the response. */
-    limit: int32().or(10_000)
+    limit: int32().or(10_000),
+    /** Whether the pause lasts until it is ended, in which case the tube need not exist. It needs feature level 14. */
+    isEndless: bool().tagged(0),
+    /** It applies to a pause. */
+    retry: retryToken.tagged(1)
   },
   response: {
     ...jobsError,

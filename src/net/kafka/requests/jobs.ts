@@ -225,7 +225,7 @@ export function handleJobTubes (
 
 export function handleJobLimits (
   exchange: Exchange,
-  { tube, ...limits }: RequestOf<typeof jobLimits>,
+  { tube, retry, isStrict, ...limits }: RequestOf<typeof jobLimits>,
   context: RequestContext
 ): boolean {
   if (!isTubeName(tube)) return reject(exchange, ErrorCode.INVALID_REQUEST)

@@ -42,7 +42,7 @@ function changeIn ({ kick, pauseMs }: Request<'jobTubes'>): string | undefined {
   return kick > 0 ? `kick up to ${kick} jobs` : pauseMs >= 0 ? `pause for ${pauseMs} ms` : undefined
 }
 
-function limitsAsText ({ tube, ...limits }: Request<'jobLimits'>): string {
+function limitsAsText ({ tube, retry, isStrict, ...limits }: Request<'jobLimits'>): string {
   const given = Object.entries(limits).filter(([, value]) => value !== 0)
   return given.length === 0
     ? 'remove the limits'

@@ -1,0 +1,25 @@
+/**
+ * Gives each call that the client may repeat an identity, so that it takes effect once. All clients of a thread share
+ * one sequence, from which the leader also learns the order of their debounced puts.
+ */
+import { systemClock } from '../../base/clock.ts'
+import { cryptoRandom, uint53 } from '../../base/prng.ts'
+
+const timeoutMsMax = 24 * 3_600_000
+let sender: string | undefined
+let lastSequence = 0
+
+/** Returns the token for an attempt of one call. */
+export type RetryTokens = (isRetry: boolean) => { sender: string, sequence: number, ageMs: number, timeoutMs: number }
+
+/** Call it when the call begins. */
+export function retryTokens (timeoutMs: number): RetryTokens {
+  const sequence = ++lastSequence
+  const startMs = systemClock.monotonicMs()
+  return isRetry => ({
+    sender: sender ??= uint53(cryptoRandom).toString(36) + uint53(cryptoRandom).toString(36),
+    sequence,
+    ageMs: isRetry ? Math.floor(systemClock.monotonicMs() - startMs) : 0,
+    timeoutMs: Math.ceil(Math.min(timeoutMs, timeoutMsMax))
+  })
+}
