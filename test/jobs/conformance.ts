@@ -14,7 +14,7 @@ import {
 } from '../../src/jobs/storage.ts'
 import fc from '../properties.ts'
 import { claim, newJob } from './kit.ts'
-import { anyCommand, Model } from './model.ts'
+import { anyCommand, Model } from './reference-storage.ts'
 
 export interface Subject {
   /**
