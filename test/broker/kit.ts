@@ -6,6 +6,11 @@ import type { Test } from 'tap'
 import { type Broker, type BrokerOptions, startBroker } from '../../src/index.ts'
 import { RawClient } from './raw-client.ts'
 
+/** A test, or a script that cleans up as one does. */
+export interface Teardowns {
+  teardown(end: () => unknown): void
+}
+
 /** A broker in this process that ends with the test. */
 export async function openBroker (t: Test, options: BrokerOptions = {}): Promise<Broker> {
   const broker = await startBroker({ dataDir: 'memory', port: 0, loggingLevel: 'fatal', ...options })
@@ -20,7 +25,7 @@ export async function openClient (t: Test, broker: Broker): Promise<RawClient> {
 }
 
 /** A folder of the test's own. Ask for it before a broker that uses it, so that it goes after it. */
-export async function temporaryFolder (t: Test): Promise<string> {
+export async function temporaryFolder (t: Teardowns): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), 'ringmq-broker-'))
   t.teardown(async () => await rm(directory, { recursive: true, force: true }))
   return directory

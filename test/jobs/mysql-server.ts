@@ -10,7 +10,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { Test } from 'tap'
 import { MySQLDatabase } from '../../src/jobs/mysql/database.ts'
-import { temporaryFolder } from '../broker/kit.ts'
+import { type Teardowns, temporaryFolder } from '../broker/kit.ts'
 import { until } from '../until.ts'
 
 const program = '/usr/sbin/mariadbd'
@@ -47,13 +47,14 @@ export class MySQLServer {
     this.database = new MySQLDatabase({ url: this.url, ssl: undefined, timeoutMs: 10_000 })
   }
 
-  static async start (t: Test): Promise<MySQLServer> {
+  static async start (t: Teardowns, flags: readonly string[] = []): Promise<MySQLServer> {
     const folder = await temporaryFolder(t)
     const data = [
       '--no-defaults',
       `--datadir=${join(folder, 'data')}`,
       `--user=${userInfo().username}`,
-      '--innodb-log-file-size=16M'
+      '--innodb-log-file-size=16M',
+      ...flags
     ]
     const socket = join(folder, 'socket')
     const server = new MySQLServer(socket, [

@@ -1,9 +1,8 @@
 /** A real Redis on a port of its own, which ends with the test. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import type { Test } from 'tap'
 import { redisCall } from '../../bench/loads/redis-append.ts'
-import { temporaryFolder } from '../broker/kit.ts'
+import { type Teardowns, temporaryFolder } from '../broker/kit.ts'
 import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
 
@@ -38,7 +37,7 @@ export class RedisServer {
    * With `isCluster` it is a cluster of one node, which refuses scripts that mix the keys of different slots. It tells
    * clients the announced port; 0 is its own.
    */
-  static async start (t: Test, { isCluster = false, announcedPort = 0 } = {}): Promise<RedisServer> {
+  static async start (t: Teardowns, { isCluster = false, announcedPort = 0 } = {}): Promise<RedisServer> {
     const port = await freePort()
     const cluster = isCluster
       ? [
