@@ -7,6 +7,7 @@
 // The public types refer to Buffer and other Node.js types, which TypeScript 7 does not load by default.
 /// <reference types="node" preserve="true" />
 import type { ListenerEntry } from './base/config/listeners.ts'
+import { brokerNodeProblem } from './base/node-version.ts'
 import type { BoundListener, Broker, BrokerHooks } from './broker/broker.ts'
 import type { BrokerClock } from './broker/broker-clock.ts'
 import type { BrokerOptions } from './broker/broker-options.ts'
@@ -24,13 +25,14 @@ export type { BoundListener, Broker, BrokerClock, BrokerHooks, BrokerOptions, Li
  * process alive until it is closed.
  *
  * @throws ConfigError  if a setting is invalid
- * @throws Error        if the port or the folder is in use or cannot be used; the message says which and why
+ * @throws Error        if Node.js is older than 24.6, or the port or the folder cannot be used; the message says why
  *
  * @example
  * await using broker = await startBroker({ dataDir: 'memory', port: 0 })
  * // … new Kafka({ brokers: [broker.address] }) …
  */
 export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHooks = {}): Promise<Broker> {
+  if (brokerNodeProblem !== undefined) throw new Error(brokerNodeProblem)
   const [broker, { optionWarnings }] = await Promise.all([
     import('./broker/broker.ts'),
     import('./base/config/config.ts')

@@ -3,8 +3,14 @@
  * other modules.
  */
 const [major, minor] = process.versions.node.split('.').map(Number) as [number, number]
+const advice = `\`npm install node\` brings one (this is ${process.version})`
 
-/** The error message for the user, or undefined if this version of Node.js is supported. */
-export const nodeProblem: string | undefined = major > 24 || (major === 24 && minor >= 6)
+/** Why clients and the job library cannot run here, or undefined if they can. Zstandard came with 22.15 and 23.8. */
+export const nodeProblem: string | undefined = major > 23 || (major >= 22 && minor >= (major === 22 ? 15 : 8))
   ? undefined
-  : `RingMQ needs Node 24.6 or newer; \`npm install node\` brings one (this is ${process.version})`
+  : `RingMQ needs Node ${major === 23 ? '23.8' : '22.15'} or newer, and its broker 24.6 or newer; ${advice}`
+
+/** Why a broker cannot run here, or undefined if it can. */
+export const brokerNodeProblem: string | undefined = major > 24 || (major === 24 && minor >= 6)
+  ? undefined
+  : `RingMQ's broker needs Node 24.6 or newer, although its clients run on 22.15; ${advice}`

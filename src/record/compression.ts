@@ -86,7 +86,7 @@ export function decompress (codec: number, bytes: Uint8Array, bytesMax: number):
         content = unlz4(bytes, bytesMax)
         break
       case Codec.zstd:
-        content = zlib().zstdDecompressSync(bytes, { maxOutputLength })
+        content = unzstd(bytes, maxOutputLength)
         break
     }
   } catch (error) {
@@ -105,6 +105,30 @@ function isFormatError (code: string, message: string): boolean {
   return code === 'GenericFailure'
     ? /^(snappy: |[A-Z][a-z]+[A-Z]|failed to fill whole buffer)/.test(message)
     : /^(Z_DATA_ERROR|Z_BUF_ERROR|Z_NEED_DICT|ZSTD_error_(?!memory_allocation))/.test(code)
+}
+
+const zstdMagic = 0xfd2fb528
+/** Each frame costs a decoder, and producers write one or a few. */
+const zstdFramesMax = 1024
+
+/** A producer may write several frames. Node 26 reads them all, but Node 22 silently stops after each. */
+function unzstd (bytes: Uint8Array, bytesMax: number): Uint8Array {
+  const parts: Buffer[] = []
+  let [at, left] = [0, bytesMax]
+  do {
+    if (parts.length === zstdFramesMax) {
+      throw new CompressionError(`the data has more than ${zstdFramesMax} zstd frames`)
+    }
+    const options = { maxOutputLength: Math.max(1, left), info: true }
+    const { buffer, engine } = zlib().zstdDecompressSync(bytes.subarray(at), options) as unknown as {
+      buffer: Buffer
+      engine: Zlib.Zlib
+    }
+    parts.push(buffer)
+    left -= buffer.length
+    at += engine.bytesWritten
+  } while (at + 4 <= bytes.length && viewOf(bytes).getUint32(at, true) === zstdMagic)
+  return parts.length === 1 ? parts[0]! : Buffer.concat(parts)
 }
 
 /**

@@ -1,24 +1,12 @@
 /** The package as its users get it: packed or from git, installed into an empty folder, run and imported there. */
-import { execFile, spawn, spawnSync } from 'node:child_process'
+import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
-import { join, resolve } from 'node:path'
-import { promisify } from 'node:util'
+import { join } from 'node:path'
 import t from 'tap'
 import { temporaryFolder } from '../broker/kit.ts'
-
-const root = resolve(import.meta.dirname, '../..')
-const run = promisify(execFile)
-// npm tells its scripts about the project that it runs in, which is another one here.
-const environment = Object.fromEntries(
-  Object.entries(process.env).filter(([name]) => !/^(npm_|NODE_OPTIONS|TAP)/i.test(name))
-)
-const npm = async (cwd: string, ...args: string[]): Promise<string> =>
-  (await run('npm', [...args, '--no-audit', '--no-fund', '--prefer-offline', '--loglevel=error'], {
-    cwd,
-    env: environment,
-    timeout: 300_000
-  })).stdout
+import { environment, npm, root, run, withoutNode22 } from './kit.ts'
+import { testOnNode22 } from './node-22/suite.ts'
 
 /** An empty project with the package in it. */
 async function install (folder: string, source: string): Promise<void> {
@@ -132,7 +120,7 @@ function oldNode (): string[] {
   const major = found === ''
     ? 0
     : Number(/^v(\d+)/.exec(spawnSync(found, ['--version'], { encoding: 'utf8' }).stdout)?.[1])
-  if (major >= 20 && major < 24) return [found]
+  if (major >= 20 && major < 22) return [found]
   writeFileSync(
     join(app, 'old.cjs'),
     "Object.defineProperty(process, 'versions', { value: { ...process.versions, node: '20.20.2' } })"
@@ -142,7 +130,7 @@ function oldNode (): string[] {
 
 t.test('an old Node.js is named, with the way out', async t => {
   const [node, ...flags] = oldNode() as [string, ...string[]]
-  const advice = /RingMQ needs Node 24\.6 or newer; `npm install node` brings one/
+  const advice = /RingMQ needs Node 22\.15 or newer, and its broker 24\.6 or newer; `npm install node` brings one/
   for (const text of [
     "import 'ringmq'",
     "import 'ringmq/jobs'",
@@ -241,6 +229,8 @@ export const lost: Job[] = await queue.deleteBatch(await queue.reserveBatch('ord
   )
   t.equal(compile('typed.mts'), '')
 })
+
+t.test('on Node.js 22', { skip: withoutNode22, timeout: 600_000 }, async t => await testOnNode22(t, app))
 
 t.test('npx ringmq broker starts, and stops at SIGTERM', async t => {
   const child = spawn('npx', ['ringmq', 'broker', '--bind-port', '0', '--threads', '1'], {

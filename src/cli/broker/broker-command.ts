@@ -14,6 +14,7 @@ import {
 } from '../../base/config/config.ts'
 import { type Setting, withoutEffect } from '../../base/config/setting.ts'
 import { type Command, Option } from 'commander'
+import { brokerNodeProblem } from '../../base/node-version.ts'
 import { collectStartGarbage } from '../../runtime/start-garbage.ts'
 import { readConfigFile } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -62,6 +63,7 @@ export function loadBrokerConfig (flags: BrokerFlags, file: ConfigFile | undefin
 }
 
 export async function runBroker (flags: BrokerFlags): Promise<void> {
+  if (brokerNodeProblem !== undefined) throw new CliError(brokerNodeProblem)
   const { config, given, warnings } = loadBrokerConfig(
     flags,
     typeof flags.config === 'string' ? readConfigFile(flags.config) : undefined

@@ -279,7 +279,8 @@ export class ConsumerLoop {
     const assignment = this.#assignment
     const { onRevoked, onError, control } = this.#options
     this.#assignment = undefined
-    await untilAborted(Promise.try(() => onRevoked?.(assignment)).catch(onError), this.#signals.expired)
+    const notify = async (): Promise<unknown> => await onRevoked?.(assignment)
+    await untilAborted(notify().catch(onError), this.#signals.expired)
     // Drop outstanding seeks. Another member may advance these partitions, and a stale seek must not undo that progress
     // if they are assigned here again.
     control.forget(control.seeksIn(partitionsOf(assignment.generation.topics)))

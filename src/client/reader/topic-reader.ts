@@ -3,6 +3,7 @@ import { systemClock } from '../../base/clock.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { FetchedBatches } from './fetched-messages.ts'
 import type { Isolation } from '../cluster/isolation.ts'
+import { untilAborted } from '../timers.ts'
 import { PartitionFetcher } from './partition-fetcher.ts'
 
 export { type DamagedBatch, endOf, type FetchedBatches, messagesIn, type ReceivedMessage } from './fetched-messages.ts'
@@ -49,7 +50,8 @@ export async function* readBatches (
     while (open > 0 && !signal.aborted) {
       const chunk = fetcher.first()
       if (chunk === undefined) {
-        await fetcher.arrival(growthMs === Infinity ? signal : AbortSignal.any([signal, AbortSignal.timeout(growthMs)]))
+        // Node 22.15 can collect a timeout that only AbortSignal.any refers to, which then never fires.
+        await untilAborted(fetcher.arrival(growthMs === Infinity ? signal : AbortSignal.timeout(growthMs)), signal)
       } else {
         const { source, offset, bytes } = chunk
         if (chunk.end >= source.end) open--

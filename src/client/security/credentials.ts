@@ -33,7 +33,7 @@ export class Credentials {
 
   async #ask (provide: () => string | Promise<string>): Promise<string> {
     const late = new Error(`it did not return within ${this.#waitMs} ms`)
-    const secret = await beforeDeadline(Promise.try(provide), systemClock.monotonicMs() + this.#waitMs, late)
+    const secret = await beforeDeadline(Promise.resolve(provide()), systemClock.monotonicMs() + this.#waitMs, late)
     if (!isText(secret)) throw new Error('it must return text that is not empty')
     return secret
   }

@@ -123,6 +123,8 @@ export class TransactionRunner {
       throw await (isUrgent ? beforeDeadline(aborting, systemClock.monotonicMs() + abortWaitMs, error) : aborting)
     } finally {
       state.isOpen = false
+      // In Node 22, a storage that stays enabled is never collected, and slows down every promise of the process.
+      this.#working.disable()
       clearTimeout(timer)
       for (const cause of causes) cause.removeEventListener('abort', abandon)
     }

@@ -18,6 +18,10 @@ export type SQLValue = string | number | Uint8Array | null
 /** SQLite compiles a statement again each time that a bare `LIMIT ?` is bound. */
 export const limit = 'LIMIT ? + 0'
 
+/** Node 22 binds empty bytes as NULL unless they have memory behind them. */
+const emptyBlob = new Uint8Array(1).subarray(0, 0)
+const bindable = (value: SQLValue): SQLValue => value instanceof Uint8Array && value.length === 0 ? emptyBlob : value
+
 interface Call {
   readonly run: () => unknown
   readonly resolve: (result: unknown) => void
@@ -110,7 +114,7 @@ export class SQLiteFile {
 
   /** @returns the number of changed rows */
   run (sql: string, ...values: SQLValue[]): number {
-    return Number(this.statement(sql).run(...values).changes)
+    return Number(this.statement(sql).run(...values.map(bindable)).changes)
   }
 
   /** Another process may have raised the version since the last transaction, and a rollback may have lowered it. */
@@ -154,8 +158,7 @@ export class SQLiteFile {
       this.#database!.exec('COMMIT')
       for (const settle of settlers) settle()
     } catch (error) {
-      // SQLite rolls back some transactions by itself, such as when the disk is full.
-      if (this.#database?.isTransaction === true) this.#database.exec('ROLLBACK')
+      this.#rollBack()
       this.latestMs = Infinity
       // After other errors, such as a failed sync, the commit may still take effect.
       if (!isRejection(error)) throw error
@@ -164,6 +167,15 @@ export class SQLiteFile {
         await this.#whenFree('BEGIN IMMEDIATE')
         await this.#runTogether(half)
       }
+    }
+  }
+
+  #rollBack (): void {
+    try {
+      this.#database?.exec('ROLLBACK')
+    } catch (error) {
+      // SQLite rolls back some transactions by itself, such as when the disk is full. Node 22.15 cannot ask if it has.
+      if (codeOf(error) !== sqliteError) throw error
     }
   }
 
@@ -196,6 +208,7 @@ function settlerOf ({ run, resolve, reject }: Call): () => void {
   }
 }
 
+const sqliteError = 1
 const sqliteBusy = 5
 const sqliteFull = 13
 const sqliteTooBig = 18
