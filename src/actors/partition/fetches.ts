@@ -25,13 +25,17 @@ export class Fetches {
   }
 
   receive (fetch: Fetch, out: Outbox): void {
+    if (fetch.beyond >= 0 && this.#maybeWatch(fetch)) return
+    if (this.#reads.isBeyond(fetch)) this.#rejections.reject(fetch, out)
+    else this.#reads.respondToFetch(fetch, out)
+  }
+
+  /** Returns true if the fetch now waits for records. */
+  #maybeWatch (fetch: Fetch): boolean {
     const committedOnly = fetch.committedOnly === true
     const end = committedOnly ? this.#reads.visibleLastStableOffset : this.#reads.visibleEnd
     const watching = committedOnly ? this.#watchingStable : this.#watching
-    const waits = end <= fetch.beyond && this.#reads.fetchProblem(fetch) === ErrorCode.NONE
-    if (waits && watching.add(fetch)) return
-    if (this.#reads.isBeyond(fetch)) this.#rejections.reject(fetch, out)
-    else this.#reads.respondToFetch(fetch, out)
+    return end <= fetch.beyond && this.#reads.fetchProblem(fetch) === ErrorCode.NONE && watching.add(fetch)
   }
 
   epochEnd (request: EpochEnd, out: Outbox): void {
