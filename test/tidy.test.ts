@@ -51,6 +51,9 @@ const remoteOffsets = {
   imports: ['src/client/cluster/connection.ts', 'src/client/errors/connection-error.ts']
 }
 
+/** `client.jobs()` is the only place where the client knows the job library. */
+const clientJobs = { path: 'src/client/ringmq.ts', imports: ['src/jobs/client-queue.ts', 'src/jobs/job-queue.ts'] }
+
 /** The declarations of the HTTP API. The page imports only their types, and the encoding of names in paths. */
 const pageMayImport = (path: string, isType: boolean): boolean =>
   path === 'src/console/api/schemas/endpoint.ts' ||
@@ -260,6 +263,7 @@ t.test('every import follows the table', async t => {
         (folder === 'net' && (messageFile.test(found) || raftMessageFile.test(found))) ||
         (folder === 'ui' && pageMayImport(found, isType)) ||
         (folder === 'discovery' && messageFile.test(found)) ||
+        (path === clientJobs.path && clientJobs.imports.includes(found)) ||
         (path === remoteOffsets.path && remoteOffsets.imports.includes(found))
       if (!allowed) {
         t.fail(

@@ -1,6 +1,8 @@
 /** The public client class. This module stays small, because the first call loads the implementation. */
 import { setImmediate } from 'node:timers/promises'
 import { formatAddress } from '../base/address.ts'
+import { ClientQueue } from '../jobs/client-queue.ts'
+import type { JobQueue } from '../jobs/job-queue.ts'
 import { Admin } from './admin/admin.ts'
 import type { Bytes } from './arguments.ts'
 import { clusterAt, type RingMQOptions } from './cluster/cluster-options.ts'
@@ -43,6 +45,7 @@ export class RingMQ {
   readonly #producers = new Map<string, { readonly producer: Producer, readonly settings: string }>()
   /** The cached ordered producers, oldest first, keyed by their settings. */
   readonly #orderedProducers = new Map<string, OrderedProducer>()
+  #jobs: ClientQueue | undefined
   #opened: Promise<OpenClient> | undefined
   /**
    * Resolves when the calls that waited for the implementation to load count as in flight, so `close` can wait for
@@ -53,9 +56,11 @@ export class RingMQ {
     drain: async () => {
       await this.#admitted
       await this.#runs.finishHandlers()
+      await this.#jobs?.stop()
       await (await this.#opened)?.admission.close()
     },
     release: async () => {
+      await this.#jobs?.stop(0)
       const opened = await this.#opened
       opened?.admission.close() // not awaited: after a timeout, calls fail when their connections close
       opened?.router.cluster.close()
@@ -232,14 +237,28 @@ export class RingMQ {
   }
 
   /**
-   * Closes the client. It first stops the consumers and waits for their running handlers, which can still use the
-   * client. Then it waits for all calls in flight and closes the connections. Later calls fail with the code `CLOSED`.
-   * It is safe to call it more than once, or from within a handler.
+   * Returns the job queue of the client's brokers, for the tasks of `ringmq/jobs`. It uses the client's connections,
+   * needs no `start`, and stops when the client is closed. Every call returns the same queue, unless that was stopped.
+   *
+   * @example await client.jobs().put('emails', JSON.stringify({ to: 'anna@example.com' }), { delay: '5m' })
+   */
+  jobs (): JobQueue {
+    if (this.#jobs === undefined || this.#jobs.isStopped) {
+      this.#jobs = new ClientQueue(this.#runs, async () => (await this.#open()).router.cluster)
+    }
+    return this.#jobs.queue
+  }
+
+  /**
+   * Closes the client. It first stops the consumers and tasks, and waits for their running handlers, which can still
+   * use the client. Then it waits for all calls in flight and closes the connections. Later calls fail with the code
+   * `CLOSED`. It is safe to call it more than once, or from within a handler.
    *
    * @example process.once('SIGTERM', () => client.close({ timeout: '25s' }))
    */
   async close (options?: CloseOptions): Promise<void> {
-    await this.#runs.close(options)
+    const closing = this.#runs.close(options)
+    await (this.#jobs?.untilClosed(closing) ?? closing)
   }
 
   async [Symbol.asyncDispose] (): Promise<void> {

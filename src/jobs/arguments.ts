@@ -34,9 +34,28 @@ export interface PutOptions {
    * once. The `uniqueId` stays taken for as long as the result is kept, unless the job is cancelled.
    */
   readonly keep?: Duration | undefined
+  /**
+   * How long the job may stay buried before it is cancelled, at most a year. By default it waits for a kick for ever.
+   * The root of a flow sets it for all jobs of the flow.
+   */
+  readonly keepFailed?: Duration | undefined
+  /**
+   * An id of up to 255 bytes for jobs of which only the last matters. The job replaces the topic's waiting job with
+   * this id, so `delay` starts again. If a job with the id is running, the new one waits until that has ended.
+   */
+  readonly debounceId?: string | undefined
 }
 
-export const putOptionNames = ['priority', 'delay', 'ttr', 'uniqueId', 'key', 'keep'] as const satisfies ReadonlyArray<
+export const putOptionNames = [
+  'priority',
+  'delay',
+  'ttr',
+  'uniqueId',
+  'key',
+  'keep',
+  'keepFailed',
+  'debounceId'
+] as const satisfies ReadonlyArray<
   keyof PutOptions
 >
 
@@ -58,12 +77,16 @@ const advice = new Map([
   ['tube', 'the library calls a tube a topic'],
   ['attempts', 'a Task takes retries, and setLimits takes attemptsMax'],
   ['removeOnComplete', 'a completed job is removed unless it was put with keep'],
+  ['removeOnFail', 'keepFailed says how long a buried job stays'],
+  ['debounce', 'debounceId with a delay keeps the last put'],
+  ['deduplication', 'uniqueId keeps the first put, and debounceId the last'],
   ['limiter', 'setLimits takes rate and per'],
   ['max', 'setLimits takes rate and per'],
   ['duration', 'setLimits takes rate and per']
 ])
 
-export function newJob ({ topic, body, priority, delay, ttr, uniqueId, key, keep }: JobToPut): NewJob {
+export function newJob (given: JobToPut): NewJob {
+  const { topic, body, priority, delay, ttr, uniqueId, key, keep, keepFailed, debounceId } = given
   const bytes = checkedBuffer('body', body)
   if (bytes.length > jobBounds.bodyBytesMax) {
     throw invalidArgument('body', `${bytes.length} bytes`, `at most ${jobBounds.bodyBytesMax} bytes`)
@@ -75,10 +98,22 @@ export function newJob ({ topic, body, priority, delay, ttr, uniqueId, key, keep
     priority: checkedPriority(priority) ?? jobDefaults.priority,
     delayMs: checkedDuration('delay', delay, 0) ?? 0,
     ttrMs: checkedDuration('ttr', ttr, 1) ?? jobDefaults.ttrMs,
-    uniqueId: checkedText('uniqueId', uniqueId, uniqueIdBytesMax)
+    uniqueId: checkedText('uniqueId', uniqueId)
   }
-  if (key === undefined && keep === undefined) return job
-  return { ...job, key: checkedText('key', key, jobBounds.keyBytesMax), keepMs: checkedKeep(keep) }
+  if (key === undefined && keep === undefined && keepFailed === undefined && debounceId === undefined) return job
+  if (debounceId !== undefined && uniqueId !== undefined) {
+    throw new RingMQError(
+      'INVALID_ARGUMENT',
+      'uniqueId keeps the first put and debounceId the last: choose one of them'
+    )
+  }
+  return {
+    ...job,
+    key: checkedText('key', key, jobBounds.keyBytesMax),
+    keepMs: checkedKeep(keep),
+    keepFailedMs: keepFailed === undefined ? undefined : checkedKeepFailed(keepFailed),
+    debounceId: checkedText('debounceId', debounceId, jobBounds.debounceIdBytesMax)
+  }
 }
 
 export function checkedBuffer (name: string, content: unknown): Buffer {
@@ -95,12 +130,21 @@ function checkedKeep (keep: Duration = 0): number | undefined {
   return ms === 0 ? undefined : ms
 }
 
+function checkedKeepFailed (keepFailed: Duration): number {
+  const ms = durationMs(keepFailed) ?? 0
+  if (ms < 1 || ms > jobBounds.keepFailedMsMax) throw invalidDuration('keepFailed', keepFailed, 'from 1 ms to 365d')
+  if (ms % 1000 !== 0) warnIfSeconds('keepFailed', keepFailed, Infinity)
+  return ms
+}
+
+export const checkedId = (id: unknown): number => checkedCount('id', id, Number.MAX_SAFE_INTEGER)
+
 export function checkedTopic (topic: unknown): string {
   if (typeof topic === 'string' && topic !== '' && topic.length <= topicLengthMax && topic.isWellFormed()) return topic
   throw invalidArgument('topic', topic, `a text of 1 to ${topicLengthMax} characters`)
 }
 
-function checkedText (name: string, text: unknown, bytesMax: number): string | undefined {
+export function checkedText (name: string, text: unknown, bytesMax = uniqueIdBytesMax): string | undefined {
   if (
     text === undefined ||
     (typeof text === 'string' && text !== '' && text.isWellFormed() && Buffer.byteLength(text) <= bytesMax)

@@ -3,6 +3,7 @@
  * ready jobs of one key form a lane. Jobs without a key have the empty one.
  */
 import { Heap, type HeapItem, isBefore } from '../base/collections/heap.ts'
+import { admittedStarts, nextStartMs, type Rate, type RecentStarts, recordStarts } from '../base/rate-window.ts'
 import { RingMQError } from '../client/errors/error.ts'
 import { limitedTopicsMax } from './bounds.ts'
 import { expiredText, type Outcome } from './storage.ts'
@@ -19,7 +20,7 @@ export interface Lane {
 /** A topic, as one claim sees it. */
 export interface FairTopic {
   readonly limits: StoredLimits
-  /** The tokens in the topic's bucket. */
+  /** How many jobs the topic's rate admits. */
   readonly tokens: number
   /** The number of reservations of each key that has any. */
   readonly reserved: ReadonlyMap<string, number>
@@ -105,20 +106,34 @@ export interface Limited {
   readonly limits: StoredLimits
   readonly tokens: number
   readonly atMs: number
+  /** A strict rate goes by these instead of the bucket. */
+  readonly starts?: RecentStarts | undefined
 }
 
 export const unlimited: Limited = { limits: {}, tokens: 0, atMs: 0 }
 
-export function tokensAt ({ limits: { rate, perMs, burst }, tokens, atMs }: Limited, nowMs: number): number {
+/** Returns how many jobs the rate admits. */
+export function tokensAt ({ limits, tokens, atMs, starts }: Limited, nowMs: number): number {
+  if (starts !== undefined) return admittedStarts(starts, limits as Rate, nowMs)
+  const { rate, perMs, burst } = limits
   return rate === undefined ? Infinity : Math.min(burst!, tokens + Math.max(0, nowMs - atMs) * rate / perMs!)
 }
 
-/** Returns what replaces a topic's limits. The bucket is not refilled, or each deployment would grant a burst. */
-export const withLimits = (before: Limited, limits: StoredLimits, nowMs: number): Limited => ({
-  limits,
-  tokens: Math.min(limits.burst ?? 0, tokensAt(before, nowMs)),
-  atMs: nowMs
-})
+/** Returns what replaces the state of a topic's rate after `count` jobs have started. */
+export function charged (before: Limited, count: number, nowMs: number): Limited {
+  const { limits, starts } = before
+  const tokens = tokensAt(before, nowMs) - count
+  if (starts !== undefined) recordStarts(starts, limits as Rate, nowMs, count)
+  return { limits, tokens, atMs: nowMs, starts }
+}
+
+/** Returns what replaces a topic's limits. Earlier starts still count, or each deployment would grant a burst. */
+export function withLimits (before: Limited, limits: StoredLimits, nowMs: number): Limited {
+  const tokens = tokensAt(before, nowMs)
+  const spent = Math.ceil((before.limits.burst ?? 0) - tokens)
+  const starts: RecentStarts = before.starts ?? (spent > 0 ? [[nowMs, spent]] : [])
+  return { limits, tokens: Math.min(limits.burst ?? 0, tokens), atMs: nowMs, ...limits.isStrict === true && { starts } }
+}
 
 export const hasLimits = (limits: StoredLimits): boolean => Object.values(limits).some(limit => limit !== undefined)
 
@@ -133,6 +148,10 @@ export function nextTokenMs (limited: Limited, nowMs: number): number {
   const { rate, perMs } = limited.limits
   if (rate === undefined) return Infinity
   const tokens = tokensAt(limited, nowMs)
+  if (limited.starts !== undefined) {
+    // A claim that takes all that is admitted now leaves the window closed until its oldest start has left.
+    return nextStartMs(limited.starts, { rate: rate - tokens, perMs: perMs! }, nowMs) || perMs!
+  }
   return Math.max(tokens < 1 ? 1 : unusedTokensMsMin, Math.ceil((1 - tokens % 1) * perMs! / rate))
 }
 

@@ -3,28 +3,32 @@ import { jobBounds } from '../base/domain/job-bounds.ts'
 import { scheduleNameProblem, timingProblem } from '../base/timing/timing.ts'
 import { type Duration, durationMs, requireObject } from '../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
-import { errorText } from '../client/errors/error-text.ts'
+import { errorStack, errorText } from '../client/errors/error-text.ts'
 import { flattenFlow, type FlowNode } from '../client/jobs/flow-tree.ts'
 import { type JobScheduleTiming, timingOf } from '../client/schedule-timing.ts'
 import {
   checkedBuffer,
   checkedCount,
+  checkedTopic,
   checkOptions,
   type JobToPut,
   newJob,
   putOptionNames,
   warnIfSeconds
 } from './arguments.ts'
+import type { ScheduleChoice } from './queue-options.ts'
+import type { JobStorage } from './storage.ts'
 import type { ChildFailurePolicy, NewFlowJob, NewSchedule, StoredLimits } from './storage-features.ts'
+import { withFeature } from './support.ts'
 
 /** A job of a flow below its root. */
-export interface FlowChild extends Omit<JobToPut, 'uniqueId'> {
+export interface FlowChild extends Omit<JobToPut, 'uniqueId' | 'debounceId'> {
   /** The jobs that must finish before this one runs; at most 1,000. */
   readonly children?: readonly FlowChild[] | undefined
 }
 
 /** A tree of jobs for `queue.putFlow`: at most 10,000 jobs, 24 MiB and 100 levels. */
-export interface Flow extends FlowChild, JobToPut {
+export interface Flow extends FlowChild, Pick<JobToPut, 'uniqueId'> {
   /**
    * The effect of burying a job below the root. With `'fail'`, the default, its ancestors wait and count as
    * failed until it is kicked. With `'run'`, it has failed for good, and its parent runs without its result.
@@ -32,8 +36,8 @@ export interface Flow extends FlowChild, JobToPut {
   readonly onChildFailure?: ChildFailurePolicy | undefined
 }
 
-/** The job that a schedule puts at each tick. */
-export interface ScheduledJob extends Omit<JobToPut, 'delay' | 'uniqueId'> {}
+/** The job or flow that a schedule puts at each tick. */
+export interface ScheduledJob extends Omit<Flow, 'delay' | 'uniqueId'> {}
 
 /** The limits of a topic, for all its workers together. An omitted limit does not apply. */
 export interface Limits {
@@ -41,18 +45,19 @@ export interface Limits {
   readonly concurrency?: number | undefined
   /** The most jobs of one `key` that may be reserved at once. Jobs without a key share one. */
   readonly keyConcurrency?: number | undefined
-  /** The most jobs that may start in each `per`, on average. */
+  /** The most jobs that may start in any period of `per`. */
   readonly rate?: number | undefined
-  /** The period of `rate`, at most a minute; `'1s'` by default. */
+  /** The period of `rate`, at most a day; `'1s'` by default. */
   readonly per?: Duration | undefined
-  /** The most jobs that may start at once after an idle time; `rate` by default. */
+  /** Makes `rate` an average: jobs start at even intervals, and after an idle time this many may start at once. */
   readonly burst?: number | undefined
   /** A job that loses its worker or its TTR is buried if it has had this many attempts. */
   readonly attemptsMax?: number | undefined
 }
 
-const childNames = ['topic', 'body', ...putOptionNames, 'children']
-const scheduledNames = ['topic', 'body', ...putOptionNames.filter(name => name !== 'delay' && name !== 'uniqueId')]
+const childNames = ['topic', 'body', ...putOptionNames.filter(name => name !== 'debounceId'), 'children']
+const rootNames = [...childNames, 'onChildFailure']
+const scheduledNames = rootNames.filter(name => name !== 'delay' && name !== 'uniqueId')
 const limitNames = ['concurrency', 'keyConcurrency', 'rate', 'burst', 'attemptsMax'] as const
 
 const rejection = (problem: string): RingMQError => new RingMQError('INVALID_ARGUMENT', problem)
@@ -64,13 +69,15 @@ export function newFlow (flow: Flow): { jobs: NewFlowJob[], onChildFailure: Chil
   if (onChildFailure !== 'fail' && onChildFailure !== 'run') {
     throw invalidArgument('onChildFailure', onChildFailure, "'fail' or 'run'")
   }
-  return { jobs, onChildFailure }
+  const { keepFailedMs } = jobs.at(-1)!
+  if (keepFailedMs === undefined) return { jobs, onChildFailure }
+  return { jobs: jobs.map(job => ({ ...job, keepFailedMs: job.keepFailedMs ?? keepFailedMs })), onChildFailure }
 }
 
 function readFlowJob (node: unknown, path: string): FlowNode<NewFlowJob> {
   const job = node as FlowChild
   requireObject('a job of a flow', job, "{ topic: 'resize', body: 'cat.png' }")
-  checkOptions(job, path === '' ? [...childNames, 'onChildFailure'] : childNames)
+  checkOptions(job, path === '' ? rootNames : childNames)
   const { children = [] } = job
   if (!Array.isArray(children)) throw invalidArgument('children', children, 'a list of jobs')
   return { job: newJob(job), children }
@@ -82,11 +89,24 @@ export function newSchedule (name: string, job: ScheduledJob, options: JobSchedu
   const timing = timingOf(options, 'jobs')
   const problem = timingProblem(timing)
   if (problem !== undefined) throw rejection(problem)
-  const { topic, body, priority, ttrMs, key, keepMs } = newJob(job)
-  return { name: checkedScheduleName(name), job: { topic, body, priority, ttrMs, key, keepMs }, timing }
+  const { jobs, onChildFailure } = newFlow(job)
+  const { topic, body, priority, ttrMs, key, keepMs, keepFailedMs } = jobs.pop()!
+  return {
+    name: checkedScheduleName(name),
+    job: { topic, body, priority, ttrMs, key, keepMs, ...keepFailedMs !== undefined && { keepFailedMs } },
+    ...jobs.length > 0 && { flow: { descendants: jobs, onChildFailure } },
+    timing
+  }
 }
 
-export function checkedScheduleName (name: unknown): string {
+/** Validates the arguments that name a schedule, and returns its topic if that is given. */
+export function chosenTopic (name: string, options: ScheduleChoice): string | undefined {
+  checkedScheduleName(name)
+  checkOptions(options, ['topic'])
+  return options.topic === undefined ? undefined : checkedTopic(options.topic)
+}
+
+function checkedScheduleName (name: unknown): string {
   if (typeof name !== 'string') throw invalidArgument('name', name, 'a text')
   const problem = scheduleNameProblem(name)
   if (problem !== undefined) throw rejection(problem)
@@ -107,15 +127,15 @@ export function storedLimits (limits: Limits): StoredLimits {
   }
   const perMs = durationMs(per ?? 1000)
   if (perMs === undefined || perMs < 1 || perMs > jobBounds.ratePeriodMsMax) {
-    throw invalidArgument('per', per, "a duration from 1 ms to '1m'; for a longer period, divide the rate")
+    throw invalidArgument('per', per, "a duration from 1 ms to '1d'")
   }
   warnIfSeconds('per', per)
-  return { ...counts, perMs, burst }
+  return { ...counts, perMs, burst, ...limits.burst === undefined && { isStrict: true } }
 }
 
 /** Returns the limits in the form that `setLimits` takes. */
-export const limitsOf = ({ perMs, ...limits }: StoredLimits): Limits =>
-  perMs === undefined ? limits : { ...limits, per: perMs }
+export const limitsOf = ({ perMs, burst, isStrict, ...limits }: StoredLimits): Limits =>
+  perMs === undefined ? limits : { ...limits, per: perMs, ...isStrict !== true && { burst } }
 
 /** @throws RingMQError  INVALID_ARGUMENT; MESSAGE_TOO_LARGE */
 export function checkedContent (name: 'result' | 'progress', content: string | Uint8Array): Buffer {
@@ -129,6 +149,15 @@ export function checkedContent (name: 'result' | 'progress', content: string | U
   )
 }
 
-/** Returns the text that a storage keeps as a job's last error. */
-export const lastErrorOf = (error: unknown): string | undefined =>
-  errorText(error, jobBounds.errorBytesMax).toWellFormed() || undefined
+/** @throws RingMQError  NOT_SUPPORTED; INVALID_ARGUMENT; MESSAGE_TOO_LARGE */
+export function checkedProgress (storage: JobStorage, progress: string | Uint8Array): Buffer {
+  withFeature(storage, 'results')
+  return checkedContent('progress', progress)
+}
+
+/** Returns what a storage keeps of an error. */
+export function failureOf (thrown: unknown): { readonly error?: string, readonly stack?: string } {
+  const error = thrown === undefined ? '' : errorText(thrown, jobBounds.errorBytesMax).toWellFormed()
+  const stack = errorStack(thrown, jobBounds.stackBytesMax).toWellFormed()
+  return error === '' ? {} : stack === '' ? { error } : { error, stack }
+}

@@ -5,7 +5,8 @@
  */
 import { tickOfRunKey } from '../base/timing/timing.ts'
 import { resultsBytesMax, resultsMax } from './bounds.ts'
-import type { JobState, Outcome, StoredJob } from './storage.ts'
+import type { JobState, NewJob, Outcome, StoredJob } from './storage.ts'
+import type { Cancellation } from './storage-control.ts'
 import type { ChildFailurePolicy, NewFlowJob, StoredChild, StoredStatus } from './storage-features.ts'
 
 export type Ending = 'done' | 'failed' | 'cancelled'
@@ -24,6 +25,7 @@ export interface JobNode extends Readonly<Record<Counter, number>> {
   /** It is set on every job of a flow. */
   readonly policy: ChildFailurePolicy | ''
   readonly lastError: string
+  readonly debounceId: string
 }
 
 /** The jobs of a storage. */
@@ -32,6 +34,8 @@ export interface JobNodes<Node extends JobNode> {
   node(id: number): Node | undefined
   /** Returns the ids in ascending order. */
   childIds(job: Node): readonly number[]
+  /** Returns the jobs with this debounce id that are neither buried nor finished. */
+  debounced(job: Pick<JobNode, 'topic' | 'debounceId'>): Node[]
   /** Returns the result of a done job, or the progress of a reserved one. */
   content(job: Node): Pick<StoredStatus, 'result' | 'isResultDropped' | 'progress'>
   move(job: Node, outcome: Move): void
@@ -60,31 +64,62 @@ export function childCounts (jobs: readonly NewFlowJob[]): number[] {
  * @returns false if the job's state does not allow the outcome
  */
 export function settle<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, outcome: Outcome): boolean {
-  if (isFinished(job.state) || (job.state === 'blocked' && outcome.to !== 'deleted')) return false
-  const ending = endingOf(jobs, job, outcome)
+  if (isFinished(job.state)) return false
+  if (job.state === 'blocked' && (outcome.to !== 'deleted' || outcome.isLate === true)) return false
+  const successor = successorOf(jobs, job)
+  const ending = successor !== undefined && outcome.to === 'ready' ? 'cancelled' : endingOf(jobs, job, outcome)
   if (ending !== undefined) {
-    end(jobs, job, ending, outcome)
-  } else if (outcome.to === 'deleted') {
-    jobs.remove(job)
+    end(jobs, job, { ending, outcome, interrupts: false })
   } else {
-    jobs.move(job, outcome)
+    jobs.move(job, outcome as Move)
     countBuried(jobs, job, Number(outcome.to === 'buried') - Number(job.state === 'buried'))
   }
+  if (successor !== undefined) jobs.unblock(successor)
   return true
 }
 
+/** Cancels a job in any state, and ends the reservations in its flow that the cancellation reaches. */
+export function cancel<Node extends JobNode> (jobs: JobNodes<Node>, job: Node | undefined): Cancellation {
+  if (job === undefined) return 'unknown'
+  if (isFinished(job.state)) return 'finished'
+  const successor = successorOf(jobs, job)
+  end(jobs, job, { ending: 'cancelled', outcome: { to: 'deleted' }, interrupts: true })
+  if (successor !== undefined) jobs.unblock(successor)
+  return 'cancelled'
+}
+
+/** Cancels the waiting job that a new one replaces. @returns whether the new job must wait for a running one */
+export function debounce<Node extends JobNode> (jobs: JobNodes<Node>, { topic, debounceId }: NewJob): boolean {
+  if (debounceId === undefined) return false
+  const earlier = jobs.debounced({ topic, debounceId })
+  for (const job of earlier) if (job.state !== 'reserved') cancel(jobs, job)
+  return earlier.some(({ state }) => state === 'reserved')
+}
+
+/** Returns the debounced job that waits for this one. */
+function successorOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node): Node | undefined {
+  if (job.debounceId === '' || job.state !== 'reserved') return undefined
+  return jobs.debounced(job).find(({ state }) => state === 'blocked')
+}
+
 function endingOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, outcome: Outcome): Ending | undefined {
-  if (outcome.to === 'deleted') {
-    if (job.keepMs === 0 && job.policy === '') return undefined
-    return job.state === 'reserved' ? 'done' : 'cancelled'
-  }
+  if (outcome.to === 'deleted') return job.state === 'reserved' || outcome.isLate === true ? 'done' : 'cancelled'
   if (job.parent === 0) return undefined
   if (jobs.node(job.parent)!.state === 'cancelled') return 'cancelled'
   return outcome.to === 'buried' && job.policy === 'run' ? 'failed' : undefined
 }
 
+interface End {
+  readonly ending: Ending
+  readonly outcome: Outcome
+  /** Whether a cancellation also ends the job's reserved relatives. */
+  readonly interrupts: boolean
+}
+
 /** The recursion goes up a flow and down again, so twice the depth of a flow bounds it. */
-function end<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, ending: Ending, outcome: Outcome): void {
+function end<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, how: End): void {
+  if (job.keepMs === 0 && job.policy === '') return jobs.remove(job)
+  const { ending, outcome, interrupts } = how
   if (job.state === 'buried') countBuried(jobs, job, -1)
   jobs.finish(job, ending, outcome)
   if (job.policy === '') return jobs.unpin(job)
@@ -92,8 +127,8 @@ function end<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, ending: End
   if (ending === 'cancelled') {
     for (const id of children) {
       const child = jobs.node(id)
-      if (child !== undefined && !isFinished(child.state) && child.state !== 'reserved') {
-        end(jobs, child, ending, outcome)
+      if (child !== undefined && !isFinished(child.state) && (interrupts || child.state !== 'reserved')) {
+        end(jobs, child, how)
       }
     }
   }
@@ -101,7 +136,7 @@ function end<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, ending: End
     jobs.count(job.parent, 'unfinishedChildren', -1)
     const parent = jobs.node(job.parent)!
     if (parent.state !== 'blocked') maybeUnpin(jobs, parent.id)
-    else if (ending === 'cancelled' && job.policy === 'fail') end(jobs, parent, ending, outcome)
+    else if (ending === 'cancelled' && job.policy === 'fail') end(jobs, parent, how)
     else if (parent.unfinishedChildren === 0) jobs.unblock(parent)
   }
   for (const id of [job.id, ...children]) maybeUnpin(jobs, id)

@@ -12,6 +12,8 @@ export interface Hold {
   hasHandler: boolean
   /** The last outcome that the worker requested. It stays valid if the storage does not respond. */
   outcome: Outcome | undefined
+  /** Tells the handler that the job was cancelled. */
+  onCancelled: (() => void) | undefined
 }
 
 const cleanAtMin = 1000
@@ -32,7 +34,7 @@ export class HeldJobs {
   /** Records that a job was reserved or touched just now. */
   hold (job: Job): Hold {
     const deadlineMs = systemClock.monotonicMs() + job.ttrMs
-    const hold = this.of(job) ?? { job, deadlineMs, hasHandler: false, outcome: undefined }
+    const hold = this.of(job) ?? { job, deadlineMs, hasHandler: false, outcome: undefined, onCancelled: undefined }
     hold.deadlineMs = deadlineMs
     this.#holds.set(job.id, hold)
     if (this.#holds.size >= this.#cleanAt) {
@@ -67,10 +69,11 @@ export class HeldJobs {
   }
 
   /** Must be followed by {@link endHandler}. */
-  beginHandler (job: Job): Hold {
+  beginHandler (job: Job, onCancelled: () => void): Hold {
     this.#handlers++
     const hold = this.hold(job)
     hold.hasHandler = true
+    hold.onCancelled = onCancelled
     return hold
   }
 

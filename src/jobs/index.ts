@@ -17,8 +17,18 @@ export type { JobToPut, PutOptions } from './arguments.ts'
 export type { Flow, FlowChild, Limits, ScheduledJob } from './feature-arguments.ts'
 export type { Job } from './job.ts'
 export { JobQueue } from './job-queue.ts'
-export type { JobQueueOptions, ReleaseOptions, ReserveOptions, StopOptions, TouchOptions } from './job-queue.ts'
-export type { ChildStatus, JobStatus, WaitForOptions } from './job-status.ts'
+export type {
+  JobQueueOptions,
+  ReleaseOptions,
+  ReserveOptions,
+  ScheduleChoice,
+  SearchOptions,
+  StopOptions,
+  TouchOptions,
+  UniqueJob
+} from './queue-options.ts'
+export type { ChildStatus, JobStatus, TaskChildStatus, TaskStatus, WaitForOptions } from './job-status.ts'
+export type { Json } from './json.ts'
 export { MemoryStorage } from './memory/storage.ts'
 export type { MemoryStorageOptions } from './memory/storage.ts'
 export { MySQLStorage } from './mysql/storage.ts'
@@ -29,6 +39,15 @@ export type { RedisStorageOptions } from './redis/storage.ts'
 export { SQLiteStorage } from './sqlite/storage.ts'
 export type { SQLiteStorageOptions } from './sqlite/storage.ts'
 export type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from './storage.ts'
+export type {
+  AddedJob,
+  Cancellation,
+  ControlStorage,
+  JobSearch,
+  ScheduleControlStorage,
+  SearchPage,
+  StoredSchedule
+} from './storage-control.ts'
 export type {
   ChildFailurePolicy,
   FlowStorage,
@@ -44,6 +63,6 @@ export type {
   StoredStatus
 } from './storage-features.ts'
 export { Task } from './task.ts'
-export type { Serializer, TaskOptions, TaskRun } from './task.ts'
+export type { ResultSource, Serializer, TaskOptions, TaskRun } from './task-options.ts'
 
 if (nodeProblem !== undefined) throw new Error(nodeProblem)

@@ -13,6 +13,9 @@
  * A kill or an outage leaves many suspects, and two rules keep them from starving other jobs. A worker that has
  * outlasted one wait is not waited for again. After the process has been closed for a total of `phaseMsMax`, it rests:
  * it admits no suspect for as long as it was closed.
+ *
+ * A handler that waits for another job leaves the isolation, because that job could otherwise not run. A suspect that
+ * has run without ending the process is cleared, so that its retries hold nothing back.
  */
 import { type Clock, systemClock } from '../base/clock.ts'
 import { unlessAborted } from '../client/arguments.ts'
@@ -30,7 +33,8 @@ export class Isolation {
    * version.
    */
   #opening: PromiseWithResolvers<void> | undefined
-  #hasSuspect = false
+  /** The worker that has the suspect. */
+  #suspect: symbol | undefined
   #whenAlone: () => void = () => {}
   #closedAtMs = 0
   /** The total time for which the process was closed since the last rest. */
@@ -48,7 +52,7 @@ export class Isolation {
   }
 
   get admitsSuspect (): boolean {
-    return !this.#hasSuspect && this.#clock.monotonicMs() >= this.#restEndMs
+    return this.#suspect === undefined && this.#clock.monotonicMs() >= this.#restEndMs
   }
 
   /** Resolves when workers may reserve again, or the signal is aborted. */
@@ -56,7 +60,7 @@ export class Isolation {
     await unlessAborted(signal, async () => await (this.#opening ??= Promise.withResolvers()).promise).catch(() => {})
   }
 
-  /** A worker calls this before it reserves, and {@link leave} when it holds no job any more. */
+  /** A worker calls this before it reserves, and {@link leave} when it holds no job or waits for another. */
   enter (): symbol {
     const worker = Symbol('worker')
     this.#workers.add(worker)
@@ -66,6 +70,9 @@ export class Isolation {
   leave (worker: symbol): void {
     this.#workers.delete(worker)
     if (this.#workers.size === 0) this.#whenAlone()
+    if (worker !== this.#suspect) return
+    this.#suspect = undefined
+    this.#open()
   }
 
   /**
@@ -74,7 +81,7 @@ export class Isolation {
    * @param signal  ends the wait for the others; `run` is called all the same
    */
   async alone (worker: symbol, signal: AbortSignal, run: () => Promise<void>): Promise<void> {
-    this.#hasSuspect = true
+    this.#suspect = worker
     this.#closedAtMs = this.#clock.monotonicMs()
     this.#workers.delete(worker)
     this.#closing.abort()
@@ -85,13 +92,14 @@ export class Isolation {
       await within(this.#phaseMsMax, unlessAborted(signal, async () => await othersLeft).catch(() => {}))
       if (!signal.aborted) this.#workers.clear()
     }
-    const cancel = startTimer(this.#phaseMsMax, () => this.#open())
+    const cancel = startTimer(this.#phaseMsMax, () => {
+      if (worker === this.#suspect) this.#open()
+    })
     try {
       await run()
     } finally {
       cancel()
-      this.#hasSuspect = false
-      this.#open()
+      this.leave(worker)
     }
   }
 

@@ -1,12 +1,14 @@
-/** The public job queue. It validates arguments, manages waiting workers, and delegates the jobs to a storage. */
-import { type Duration, unlessAborted } from '../client/arguments.ts'
-import { invalidArgument, RingMQError } from '../client/errors/error.ts'
-import { Lifecycle } from '../client/lifecycle.ts'
+/** The public job queue. It validates arguments, and delegates the jobs to a storage. */
+import { searchBounds } from '../base/domain/job-search.ts'
+import { unlessAborted } from '../client/arguments.ts'
+import { invalidArgument, RingMQError, shown } from '../client/errors/error.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
 import {
   checkedCount,
   checkedDuration,
+  checkedId,
   checkedPriority,
+  checkedText,
   checkedTopic,
   checkedTopics,
   checkOptions,
@@ -15,11 +17,13 @@ import {
   putOptionNames,
   type PutOptions
 } from './arguments.ts'
+import { deleteById, findJob, kickById } from './by-id.ts'
 import {
   checkedContent,
-  checkedScheduleName,
+  checkedProgress,
+  chosenTopic,
+  failureOf,
   type Flow,
-  lastErrorOf,
   type Limits,
   limitsOf,
   newFlow,
@@ -27,78 +31,29 @@ import {
   type ScheduledJob,
   storedLimits
 } from './feature-arguments.ts'
-import { HeldJobs } from './held-jobs.ts'
 import type { Job } from './job.ts'
 import type { ChildStatus, JobStatus, WaitForOptions } from './job-status.ts'
 import { MemoryStorage } from './memory/storage.ts'
-import { ReleaseCounts } from './release-counts.ts'
-import { StatusWaiters } from './status-waiters.ts'
-import { giveBackMsMax, givenBack, reactMsMax, untilStopped, within } from './stopping.ts'
-import type { JobCounts, JobState, JobStorage, NewJob, Outcome, SeenJob } from './storage.ts'
-import { StorageCalls } from './storage-calls.ts'
+import { QueueCore } from './queue-core.ts'
+import type {
+  JobQueueOptions,
+  ReleaseOptions,
+  ReserveOptions,
+  ScheduleChoice,
+  SearchOptions,
+  StopOptions,
+  TouchOptions,
+  UniqueJob
+} from './queue-options.ts'
+import { searchAll } from './search-step.ts'
+import { currentHandler, untilStopped } from './stopping.ts'
+import type { JobCounts, JobState, Outcome, SeenJob } from './storage.ts'
+import type { AddedJob, StoredSchedule } from './storage-control.ts'
 import type { SeenSchedule } from './storage-features.ts'
-import { checkSupport, withFeature } from './support.ts'
-import { BusySweeps } from './sweeps.ts'
-import { blockedError, wrongStateError } from './unmoved-jobs.ts'
-import { WaitingWorkers } from './waiting-workers.ts'
+import { withFeature } from './support.ts'
 
-/** Options of `new JobQueue()`. */
-export interface JobQueueOptions {
-  /** Where the jobs are stored; in this process's memory by default. A storage belongs to one queue. */
-  readonly storage?: JobStorage | undefined
-}
-
-/** Options of `queue.reserve`. */
-export interface ReserveOptions {
-  /** How long to wait for a job. By default there is no limit; with 0, the call does not wait. */
-  readonly timeout?: Duration | undefined
-  /** Ends the wait. A job that comes at the same moment is still returned. */
-  readonly signal?: AbortSignal | undefined
-}
-
-/** Options of `queue.release`. */
-export interface ReleaseOptions {
-  /** The job's new priority. By default the job keeps its current one. */
-  readonly priority?: number | undefined
-  /** The job cannot be reserved again before this time has passed; no delay by default. */
-  readonly delay?: Duration | undefined
-  /**
-   * Refunds the attempt, so that the release does not count as a failure. The default is true after the timeout of a
-   * stop, and when a task's handler releases its job. Handlers still see such attempts in `job.attempts`.
-   */
-  readonly postpone?: boolean | undefined
-  /** Why the attempt has failed: a text or an Error. Its first 256 bytes become the job's `lastError`. */
-  readonly error?: unknown
-}
-
-/** Options of `queue.touch`. */
-export interface TouchOptions {
-  /** Text or bytes of up to 1 KiB, which `status` and `waitFor` show until the reservation ends. */
-  readonly progress?: string | Uint8Array | undefined
-}
-
-/** Options of `queue.stop` and `task.stop`. */
-export interface StopOptions {
-  /** How long workers may take to finish their jobs. The default is `'10s'` for a queue, and no limit for a task. */
-  readonly timeout?: Duration | undefined
-}
-
-/** The internals of a queue that a task needs in addition to the public methods. */
-export interface QueueAccess {
-  readonly held: HeldJobs
-  readonly releases: ReleaseCounts
-  /** Aborted when the queue begins to stop. */
-  readonly draining: AbortSignal
-  /** Settles only when no claim is in flight for this call, even after an abort. */
-  readonly reserve: (topic: string, signal: AbortSignal) => Promise<Job | undefined>
-  readonly touch: (job: Job, progress: Buffer | undefined) => Promise<void>
-  /** @throws RingMQError  NOT_SUPPORTED; MESSAGE_TOO_LARGE */
-  readonly checkedProgress: (progress: string | Uint8Array) => Buffer
-  readonly finish: (job: Job, outcome: Outcome) => Promise<void>
-}
-
-const accesses = new WeakMap<JobQueue, QueueAccess>()
-export const accessTo = (queue: JobQueue): QueueAccess => accesses.get(queue)!
+const cores = new WeakMap<JobQueue, QueueCore>()
+export const coreOf = (queue: JobQueue): QueueCore => cores.get(queue)!
 
 const batchJobNames = ['topic', 'body', ...putOptionNames]
 const batchJobsMax = 10_000
@@ -107,8 +62,6 @@ const defaultStopMs = 10_000
 const states: readonly JobState[] = ['delayed', 'ready', 'reserved', 'buried']
 const deleted: Outcome = { to: 'deleted' }
 const noJobs: JobCounts = { delayed: 0, ready: 0, reserved: 0, buried: 0 }
-/** Queues cannot share a storage: stopping one queue would close the connection or file for the others. */
-const storagesInUse = new WeakSet<JobStorage>()
 
 /**
  * A job queue. Each job is reserved by one worker at a time, and becomes ready again if the worker does not finish it
@@ -124,20 +77,7 @@ const storagesInUse = new WeakSet<JobStorage>()
  * }
  */
 export class JobQueue {
-  readonly #storage: JobStorage
-  readonly #calls = new StorageCalls()
-  readonly #held = new HeldJobs()
-  readonly #releases = new ReleaseCounts()
-  readonly #workers: WaitingWorkers
-  readonly #waiters: StatusWaiters
-  readonly #cutting = new AbortController()
-  readonly #lifecycle = new Lifecycle({ drain: () => this.#drain(), release: () => this.#release() })
-  /** Set when the stop has ended its work in flight: the storage gets no further calls. */
-  #isClosed = false
-  #started: Promise<void> | undefined
-  #isStarted = false
-  /** Whether this queue has set limits, so that the end of any reservation may admit another job. */
-  #hasLimits = false
+  readonly #core: QueueCore
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: JobQueueOptions = {}) {
@@ -145,29 +85,12 @@ export class JobQueue {
       throw invalidArgument('options', options, 'an object with the storage: new JobQueue({ storage })')
     }
     checkOptions(options, ['storage'])
-    this.#storage = options.storage ?? new MemoryStorage()
-    if (typeof this.#storage.claim !== 'function') {
+    const storage = options.storage ?? new MemoryStorage()
+    if (typeof storage.claim !== 'function') {
       throw invalidArgument('storage', options.storage, 'a storage, such as new SQLiteStorage({ path })')
     }
-    const sweeps = new BusySweeps(this.#storage, this.#held, this.#lifecycle.draining)
-    const hold = (job: Job): void => {
-      this.#held.hold(job)
-      sweeps.start()
-    }
-    this.#workers = new WaitingWorkers(this.#storage, hold, job => this.#releaseJob(job))
-    this.#waiters = new StatusWaiters(this.#storage)
-    accesses.set(this, {
-      held: this.#held,
-      releases: this.#releases,
-      draining: this.#lifecycle.draining,
-      reserve: async (topic, signal) => {
-        this.#checkOpen()
-        return (await this.#workers.wait([topic], 1, { signal, awaitsClaim: true }))[0]
-      },
-      touch: async (job, progress) => await this.touch(job, { progress }),
-      checkedProgress: progress => this.#checkedProgress(progress),
-      finish: async (job, outcome) => await this.#finish(job, outcome)
-    })
+    this.#core = new QueueCore(storage)
+    cores.set(this, this.#core)
   }
 
   /**
@@ -177,14 +100,7 @@ export class JobQueue {
    * @throws RingMQError  CLOSED if the queue was stopped; any error of the storage
    */
   async start (): Promise<this> {
-    this.#checkNotStopped()
-    this.#started ??= this.#open()
-    try {
-      await this.#started
-    } catch (error) {
-      this.#started = undefined
-      throw error
-    }
+    await this.#core.start()
     return this
   }
 
@@ -200,8 +116,8 @@ export class JobQueue {
   async stop (options: StopOptions = {}): Promise<void> {
     checkOptions(options, ['timeout'])
     // The default of a later call, such as that of `await using`, must not shorten the stop.
-    const defaultMs = this.#lifecycle.state === 'running' ? defaultStopMs : Infinity
-    await untilStopped(this, this.#lifecycle.close(checkedDuration('timeout', options.timeout, 0) ?? defaultMs))
+    const defaultMs = this.#core.isStopped ? Infinity : defaultStopMs
+    await untilStopped(this.#core, this.#core.stop(checkedDuration('timeout', options.timeout, 0) ?? defaultMs))
   }
 
   async [Symbol.asyncDispose] (): Promise<void> {
@@ -210,12 +126,12 @@ export class JobQueue {
 
   /** Aborted when the timeout of a stop expires. Workers that still hold a job should release it at once. */
   get cut (): AbortSignal {
-    return this.#cutting.signal
+    return this.#core.cut
   }
 
   /** Whether this queue still considers the job reserved and unfinished. Its TTR may have expired nevertheless. */
   holds (job: Job): boolean {
-    return this.#held.of(job) !== undefined
+    return this.#core.held.of(job) !== undefined
   }
 
   /**
@@ -229,6 +145,17 @@ export class JobQueue {
     checkOptions(options, putOptionNames)
     const [id] = await this.#put([{ ...options, topic, body }])
     return id!
+  }
+
+  /**
+   * Puts a job as {@link put} does, and also says whether it is new or its `uniqueId` was taken.
+   *
+   * @example const { id, isNew } = await queue.add('invoices', '17', { uniqueId: 'order-17', keep: '1d' })
+   */
+  async add (topic: string, body: string | Uint8Array, options: PutOptions = {}): Promise<AddedJob> {
+    checkOptions(options, putOptionNames)
+    const storage = withFeature(this.#core.storage, 'control')
+    return (await this.#core.put([newJob({ ...options, topic, body })], jobs => storage.add(jobs)))[0]!
   }
 
   /**
@@ -248,8 +175,7 @@ export class JobQueue {
 
   /**
    * Puts a tree of jobs atomically. Each job runs after its children have finished, and can read their results with
-   * {@link children}. If the root's `uniqueId` is taken, nothing is put. Deleting an unreserved job by its id cancels
-   * the flow.
+   * {@link children}. If the root's `uniqueId` is taken, nothing is put.
    *
    * @returns the id of the root
    * @throws RingMQError  NOT_SUPPORTED
@@ -260,8 +186,15 @@ export class JobQueue {
    */
   async putFlow (flow: Flow): Promise<number> {
     const { jobs, onChildFailure } = newFlow(flow)
-    const storage = withFeature(this.#storage, 'flows')
-    return await this.#add(jobs, async () => await storage.putFlow(jobs, onChildFailure))
+    const storage = withFeature(this.#core.storage, 'flows')
+    return await this.#core.put(jobs, jobs => storage.putFlow(jobs, onChildFailure))
+  }
+
+  /** Puts a flow as {@link putFlow} does, and also says whether it is new or its `uniqueId` was taken. */
+  async addFlow (flow: Flow): Promise<AddedJob> {
+    const { jobs, onChildFailure } = newFlow(flow)
+    const storage = withFeature(this.#core.storage, 'control')
+    return await this.#core.put(jobs, jobs => storage.addFlow(jobs, onChildFailure))
   }
 
   /**
@@ -287,22 +220,39 @@ export class JobQueue {
     const names = checkedTopics(topics)
     checkedCount('count', count, returnedJobsMax)
     const timeoutMs = checkedDuration('timeout', options.timeout, 0)
-    this.#checkOpen()
-    return await this.#workers.wait(names, count, { timeoutMs, signal: options.signal })
+    return await this.#core.reserve(names, count, { timeoutMs, signal: options.signal })
   }
 
   /**
-   * Deletes a reserved job. Given an id, it deletes a job that this queue holds or that is not reserved. The former
-   * completes the job, and the latter cancels it.
+   * Completes a reserved job. Given an id, it completes the job if `reserve` of this queue has returned it, or if the
+   * job's own handler calls. For any other caller it cancels the job, which {@link cancel} says more clearly.
    *
    * @throws RingMQError  NOT_RESERVED if the TTR has expired, so that another worker may have the job; NOT_FOUND
    */
   async delete (job: Job | number): Promise<void> {
     if (typeof job !== 'number') return await this.#finish(job, deleted)
-    const held = this.#held.byId(job)?.job
-    await this.#call(async () => {
-      if (held === undefined || !await this.#store(held, deleted)) await this.#moveWaiting(job, states, deleted)
-    })
+    await this.#core.call(() => deleteById(this.#core, job))
+  }
+
+  /**
+   * Cancels a job in any state, from any process. If the job is running, its handler's signal is aborted, its result is
+   * discarded, and it is not retried. In a flow, this also cancels the job's descendants and, unless the policy is
+   * `'run'`, all other unfinished jobs.
+   *
+   * @returns false if the job has finished already, and nothing has changed
+   * @throws RingMQError  NOT_FOUND, also for a job that has finished without `keep`; NOT_SUPPORTED
+   *
+   * @example await queue.cancel({ topic: 'exports', uniqueId: 'export-17' })
+   */
+  async cancel (job: number | UniqueJob): Promise<boolean> {
+    const isUnique = typeof job === 'object' && job !== null
+    if (isUnique) checkOptions(job, ['topic', 'uniqueId'])
+    const id = isUnique ? await this.findId(job.topic, job.uniqueId) : checkedId(job)
+    const found = id === undefined ? 'unknown' : await this.#core.use('control', storage => storage.cancel(id))
+    if (found === 'cancelled') this.#core.cancelled(id!)
+    if (found !== 'unknown') return found === 'cancelled'
+    const name = isUnique ? `of ${shown(job.topic)} has the uniqueId ${shown(job.uniqueId)}` : `has the id ${job}`
+    throw new RingMQError('NOT_FOUND', `no job ${name}: it was never put, or it has ended and is no longer kept`)
   }
 
   /**
@@ -327,7 +277,9 @@ export class JobQueue {
       throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
     }
     for (const job of jobs) checkJob(job)
-    const areDone = await this.#call(async () => await Promise.all(jobs.map(job => this.#store(job, deleted))))
+    const areDone = await this.#core.call(async () =>
+      await Promise.all(jobs.map(job => this.#core.store(job, deleted)))
+    )
     return jobs.filter((_, index) => areDone[index] === false)
   }
 
@@ -341,41 +293,38 @@ export class JobQueue {
   async release (job: Job, options: ReleaseOptions = {}): Promise<void> {
     checkOptions(options, ['priority', 'delay', 'postpone', 'error'])
     checkJob(job)
-    const { postpone = this.cut.aborted || this.#held.of(job)?.hasHandler === true } = options
+    const { postpone = this.cut.aborted || this.#core.held.of(job)?.hasHandler === true } = options
     if (typeof postpone !== 'boolean') throw invalidArgument('postpone', postpone, 'true or false')
     const delayMs = checkedDuration('delay', options.delay, 0) ?? 0
     const priority = checkedPriority(options.priority)
-    if (postpone && options.postpone === undefined) this.#releases.add(job.id)
-    await this.#finish(job, { to: 'ready', priority, delayMs, postpone, error: errorOf(options) })
+    if (postpone && options.postpone === undefined) this.#core.releases.add(job.id)
+    await this.#finish(job, { to: 'ready', priority, delayMs, postpone, ...failureOf(options.error) })
   }
 
   /** Puts a reserved job aside until it is kicked. @throws RingMQError  NOT_RESERVED */
   async bury (job: Job, options: Pick<ReleaseOptions, 'priority' | 'error'> = {}): Promise<void> {
     checkOptions(options, ['priority', 'error'])
-    await this.#finish(job, { to: 'buried', priority: checkedPriority(options.priority), error: errorOf(options) })
+    await this.#finish(job, { to: 'buried', priority: checkedPriority(options.priority), ...failureOf(options.error) })
   }
 
   /** Restarts the TTR of a reserved job, and may report its progress. @throws RingMQError  NOT_RESERVED */
   async touch (job: Job, options: TouchOptions = {}): Promise<void> {
     checkOptions(options, ['progress'])
     checkJob(job)
-    const progress = options.progress === undefined ? undefined : this.#checkedProgress(options.progress)
-    const before = this.#held.of(job)
-    if (!await this.#call(async () => await this.#storage.extend(job, job.token, progress))) throw this.#lost(job)
-    // The job may have been finished while this call waited.
-    if (this.#held.of(job) === before) this.#held.hold(job)
+    const { progress } = options
+    await this.#core.touch(job, progress === undefined ? undefined : checkedProgress(this.#core.storage, progress))
   }
 
   /** Makes one buried or delayed job ready, by its id. @throws RingMQError  NOT_FOUND */
   async kick (id: number): Promise<void> {
-    await this.#call(async () => await this.#moveWaiting(id, ['buried', 'delayed'], { to: 'ready', delayMs: 0 }))
+    await this.#core.call(() => kickById(this.#core, id))
   }
 
   /** Makes up to `count` buried jobs of a topic ready, oldest first. @returns the number of kicked jobs */
   async kickBuried (topic: string, count: number): Promise<number> {
     checkedTopic(topic)
     checkedCount('count', count, batchJobsMax)
-    return await this.#call(async () => {
+    return await this.#core.call(async () => {
       let kicked = 0
       for (let more = -1; more !== 0 && kicked < count; kicked += more) {
         more = await this.#kickSome(topic, count - kicked)
@@ -386,23 +335,51 @@ export class JobQueue {
 
   /** Kicks as many jobs as the storage returns in one call. */
   async #kickSome (topic: string, count: number): Promise<number> {
-    const jobs = await this.#storage.first(topic, 'buried', count)
-    const kicked = await Promise.all(jobs.map(job => this.#storage.finish(job, undefined, { to: 'ready', delayMs: 0 })))
-    this.#workers.wake()
+    const jobs = await this.#core.storage.first(topic, 'buried', count)
+    const kicked = await Promise.all(
+      jobs.map(job => this.#core.storage.finish(job, undefined, { to: 'ready', delayMs: 0 }))
+    )
+    this.#core.workers.wake()
     return kicked.filter(isKicked => isKicked).length
   }
 
   /** Returns a job without reserving it; undefined if there is none with this id. */
   async peek (id: number): Promise<SeenJob | undefined> {
-    return await this.#call(async () => await this.#find(id))
+    currentHandler.getStore()?.awaits(id)
+    return await this.#core.call(storage => findJob(storage, id))
   }
 
-  async #find (id: number): Promise<SeenJob | undefined> {
-    checkedCount('id', id, Number.MAX_SAFE_INTEGER)
-    const job = await this.#storage.find(id)
-    if (job === undefined || job.state === 'ready' || job.state === 'buried' || job.remainingMs > 0) return job
-    await this.#storage.sweep([job.topic])
-    return await this.#storage.find(id)
+  /**
+   * Returns the id of the job that has this idempotency key, for {@link peek}, {@link status} or {@link waitFor}.
+   *
+   * @throws RingMQError  NOT_SUPPORTED
+   */
+  async findId (topic: string, uniqueId: string): Promise<number | undefined> {
+    checkedTopic(topic)
+    checkedText('uniqueId', uniqueId ?? null)
+    return await this.#core.use('control', storage => storage.findId(topic, uniqueId))
+  }
+
+  /**
+   * Returns unfinished jobs of a topic whose body or last error contains the text, in upper or lower case. The search
+   * reads the topic's jobs until it has found `limit` of them, or 64 MiB.
+   *
+   * @throws RingMQError  NOT_SUPPORTED
+   *
+   * @example const jobs = await queue.search('emails', 'anna@example.com', { state: 'buried' })
+   */
+  async search (topic: string, text: string, options: SearchOptions = {}): Promise<SeenJob[]> {
+    checkOptions(options, ['state', 'limit'])
+    const { state, limit = 100 } = options
+    checkedTopic(topic)
+    checkedText('text', text ?? null, searchBounds.textBytesMax)
+    checkedCount('limit', limit, returnedJobsMax)
+    if (state !== undefined && !states.includes(state)) throw invalidArgument('state', state, states.join(', '))
+    await this.#core.call(storage => storage.sweep([topic]))
+    return await searchAll(
+      limit,
+      cursor => this.#core.use('control', storage => storage.search(topic, { text, state, cursor }))
+    )
   }
 
   /**
@@ -415,17 +392,21 @@ export class JobQueue {
   }
 
   /**
-   * Returns up to `count` jobs (at most 1,000) in the order of {@link peekNext}. Of large jobs it may return fewer.
+   * Returns up to `count` jobs (at most 1,000) in the order of {@link peekNext}. Of large jobs it may return fewer. The
+   * state `'failed'` lists the jobs of flows that wait for a buried descendant.
    *
    * @example for (const { id, lastError } of await queue.peekBatch('emails', 'buried', 100)) console.log(id, lastError)
    */
-  async peekBatch (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
+  async peekBatch (topic: string, state: JobState | 'failed', count: number): Promise<SeenJob[]> {
     checkedTopic(topic)
     checkedCount('count', count, returnedJobsMax)
-    if (!states.includes(state)) throw invalidArgument('state', state, states.join(', '))
-    return await this.#call(async () => {
-      await this.#storage.sweep([topic])
-      return await this.#storage.first(topic, state, count)
+    if (state !== 'failed' && !states.includes(state)) {
+      throw invalidArgument('state', state, `${states.join(', ')}, failed`)
+    }
+    return await this.#core.call(async () => {
+      await this.#core.storage.sweep([topic])
+      if (state === 'failed') return await withFeature(this.#core.storage, 'control').failed(topic, count)
+      return await this.#core.storage.first(topic, state, count)
     })
   }
 
@@ -436,17 +417,17 @@ export class JobQueue {
    */
   async stats (topic: string): Promise<JobCounts> {
     checkedTopic(topic)
-    return await this.#call(async () => {
-      await this.#storage.sweep([topic])
-      return (await this.#storage.counts(topic)).get(topic) ?? noJobs
+    return await this.#core.call(async () => {
+      await this.#core.storage.sweep([topic])
+      return (await this.#core.storage.counts(topic)).get(topic) ?? noJobs
     })
   }
 
   /** Returns the counts of {@link stats} for every topic that has jobs. */
   async allStats (): Promise<Map<string, JobCounts>> {
-    return await this.#call(async () => {
-      await this.#storage.sweep([...(await this.#storage.counts()).keys()])
-      return await this.#storage.counts()
+    return await this.#core.call(async () => {
+      await this.#core.storage.sweep([...(await this.#core.storage.counts()).keys()])
+      return await this.#core.storage.counts()
     })
   }
 
@@ -456,8 +437,9 @@ export class JobQueue {
    * @throws RingMQError  NOT_SUPPORTED
    */
   async status (id: number): Promise<JobStatus> {
-    checkedCount('id', id, Number.MAX_SAFE_INTEGER)
-    return await this.#call(async () => await withFeature(this.#storage, 'results').status(id))
+    checkedId(id)
+    currentHandler.getStore()?.awaits(id)
+    return await this.#core.use('results', storage => storage.status(id))
   }
 
   /**
@@ -469,8 +451,10 @@ export class JobQueue {
    * @example const { state, result } = await queue.waitFor(await queue.put('resize', 'cat.png', { keep: '1m' }))
    */
   async waitFor (id: number, options: WaitForOptions = {}): Promise<JobStatus> {
-    this.#checkAccepting()
-    return await this.#waiters.wait(id, options)
+    this.#core.checkAccepting()
+    currentHandler.getStore()?.awaits(id)
+    if (this.#core.mustStart) await unlessAborted(options.signal, async () => await this.start())
+    return await this.#core.waiters.wait(id, options)
   }
 
   /**
@@ -479,8 +463,29 @@ export class JobQueue {
    * @throws RingMQError  NOT_SUPPORTED
    */
   async children (id: number): Promise<ChildStatus[]> {
-    checkedCount('id', id, Number.MAX_SAFE_INTEGER)
-    return await this.#call(async () => await withFeature(this.#storage, 'flows').children(id))
+    checkedId(id)
+    return await this.#core.use('flows', storage => storage.children(id))
+  }
+
+  /**
+   * Stops all workers of all processes from reserving a topic's jobs, until {@link resume} is called. Running jobs
+   * continue, and new ones can be put.
+   *
+   * @throws RingMQError  NOT_SUPPORTED
+   */
+  async pause (topic: string): Promise<void> {
+    await this.#core.use('control', storage => storage.setPaused(checkedTopic(topic), true))
+  }
+
+  /** Ends the pause of a topic, if it has one. */
+  async resume (topic: string): Promise<void> {
+    await this.#core.use('control', storage => storage.setPaused(checkedTopic(topic), false))
+    this.#core.workers.wake()
+  }
+
+  /** Returns whether a topic is paused. */
+  async isPaused (topic: string): Promise<boolean> {
+    return await this.#core.use('control', storage => storage.isPaused(checkedTopic(topic)))
   }
 
   /**
@@ -493,21 +498,21 @@ export class JobQueue {
   async setLimits (topic: string, limits: Limits): Promise<void> {
     checkedTopic(topic)
     const checked = storedLimits(limits)
-    await this.#call(async () => await withFeature(this.#storage, 'limits').setLimits(topic, checked))
-    this.#hasLimits = true
-    this.#workers.wake()
+    await this.#core.use('limits', storage => storage.setLimits(topic, checked))
+    this.#core.holdsJobsBack = true
+    this.#core.workers.wake()
   }
 
   /** Returns the limits of a topic, with `per` in milliseconds. @throws RingMQError  NOT_SUPPORTED */
   async limits (topic: string): Promise<Limits> {
     checkedTopic(topic)
-    return limitsOf(await this.#call(async () => await withFeature(this.#storage, 'limits').limits(topic)))
+    return limitsOf(await this.#core.use('limits', storage => storage.limits(topic)))
   }
 
   /**
    * Creates or replaces a schedule, which puts the job once at each tick. Every process may call it at its start: an
    * unchanged timing keeps its next tick. Brokers tick by themselves, and other storages while a worker waits for a job
-   * of the topic or holds one.
+   * of the topic or holds one. The name belongs to the job's topic. With `children`, each tick puts a flow.
    *
    * @throws RingMQError  NOT_SUPPORTED
    *
@@ -516,164 +521,76 @@ export class JobQueue {
    */
   async setSchedule (name: string, job: ScheduledJob, timing: JobScheduleTiming): Promise<void> {
     const schedule = newSchedule(name, job, timing)
-    const storage = withFeature(this.#storage, 'schedules')
-    await this.#add([schedule.job], async () => await storage.setSchedule(schedule))
+    const storage = withFeature(this.#core.storage, 'schedules')
+    if (schedule.flow !== undefined) withFeature(this.#core.storage, 'scheduleControl')
+    await this.#core.admit([schedule.job, ...schedule.flow?.descendants ?? []], () => storage.setSchedule(schedule))
   }
 
   /** Deletes a schedule. The jobs that it has put stay. @returns false if there was none with this name */
-  async deleteSchedule (name: string): Promise<boolean> {
-    checkedScheduleName(name)
-    return await this.#call(async () => await withFeature(this.#storage, 'schedules').deleteSchedule(name))
+  async deleteSchedule (name: string, options: ScheduleChoice = {}): Promise<boolean> {
+    const topic = chosenTopic(name, options)
+    // An older storage would ignore the topic, and delete the schedule of another one.
+    if (topic !== undefined) withFeature(this.#core.storage, 'scheduleControl')
+    return await this.#core.use('schedules', storage => storage.deleteSchedule(name, topic))
   }
 
-  /** Returns all schedules, by name. */
+  /** Returns all schedules with their last and next runs, by name and topic. */
   async listSchedules (): Promise<SeenSchedule[]> {
-    const schedules = await this.#call(async () => await withFeature(this.#storage, 'schedules').listSchedules())
-    return schedules.sort((a, b) => a.name < b.name ? -1 : 1)
+    const schedules = await this.#core.use('schedules', storage => storage.listSchedules())
+    return schedules.sort((a, b) => (a.name === b.name ? a.topic < b.topic : a.name < b.name) ? -1 : 1)
+  }
+
+  /** Returns a schedule with the job that it puts, or undefined if there is none with this name. */
+  async getSchedule (name: string, options: ScheduleChoice = {}): Promise<StoredSchedule | undefined> {
+    return await this.#core.use('scheduleControl', storage => storage.findSchedule(name, chosenTopic(name, options)))
+  }
+
+  /**
+   * Stops a schedule's ticks until it is resumed, even if it is set again.
+   *
+   * @throws RingMQError  NOT_FOUND
+   */
+  async pauseSchedule (name: string, options: ScheduleChoice = {}): Promise<void> {
+    await this.#setSchedulePaused(name, chosenTopic(name, options), true)
+  }
+
+  /** Lets a schedule tick again from now on. @throws RingMQError  NOT_FOUND */
+  async resumeSchedule (name: string, options: ScheduleChoice = {}): Promise<void> {
+    await this.#setSchedulePaused(name, chosenTopic(name, options), false)
+  }
+
+  /**
+   * Puts a schedule's job now, even if the schedule is paused. Its next tick stays.
+   *
+   * @returns the id of the job
+   * @throws RingMQError  NOT_FOUND
+   */
+  async triggerSchedule (name: string, options: ScheduleChoice = {}): Promise<number> {
+    const topic = chosenTopic(name, options)
+    const id = await this.#core.use('scheduleControl', storage => storage.triggerSchedule(name, topic))
+    if (id === undefined) throw noSchedule(name, topic)
+    this.#core.workers.wake()
+    return id
+  }
+
+  async #setSchedulePaused (name: string, topic: string | undefined, isPaused: boolean): Promise<void> {
+    const exists = await this.#core.use('scheduleControl', storage => storage.setSchedulePaused(name, topic, isPaused))
+    if (!exists) throw noSchedule(name, topic)
+    this.#core.workers.wake()
   }
 
   #put (jobs: readonly JobToPut[]): Promise<number[]> {
-    const checked = jobs.map(newJob)
-    return this.#add(checked, async () => await this.#storage.put(checked))
-  }
-
-  /** Makes a request that stores these jobs. */
-  async #add<T> (jobs: ReadonlyArray<Pick<NewJob, 'body' | 'key' | 'keepMs'>>, request: () => Promise<T>): Promise<T> {
-    for (const job of jobs) checkSupport(this.#storage, job)
-    const response = await this.#call(request, jobs.reduce((sum, job) => sum + job.body.length, 0))
-    this.#workers.wake()
-    return response
-  }
-
-  #checkedProgress (progress: string | Uint8Array): Buffer {
-    withFeature(this.#storage, 'results')
-    return checkedContent('progress', progress)
+    return this.#core.put(jobs.map(newJob), jobs => this.#core.storage.put(jobs))
   }
 
   async #finish (job: Job, outcome: Outcome): Promise<void> {
     checkJob(job)
-    if (!await this.#tryFinish(job, outcome)) throw this.#lost(job)
-  }
-
-  async #tryFinish (job: Job, outcome: Outcome): Promise<boolean> {
-    return await this.#call(async () => await this.#store(job, outcome))
-  }
-
-  /** Ends a reservation in the storage. Returns false if it had already ended. */
-  async #store (job: Job, outcome: Outcome): Promise<boolean> {
-    const hold = this.#held.of(job)
-    if (hold !== undefined) hold.outcome = outcome
-    const isDone = await this.#storage.finish(job, job.token, outcome)
-    this.#held.drop(job)
-    // The end of a child may unblock its parent.
-    if (outcome.to === 'ready' || job.keepsResult === true || this.#hasLimits) this.#workers.wake()
-    if (outcome.to !== 'ready') this.#releases.forget(job.id)
-    this.#waiters.wake(job.id)
-    return isDone
-  }
-
-  /** Releases a job that has no worker any more. If that fails, the job becomes ready again after its TTR. */
-  #releaseJob (job: Job, outcome = givenBack): void {
-    this.#tryFinish(job, outcome).catch(() => this.#held.drop(job))
-  }
-
-  async #moveWaiting (id: number, from: readonly JobState[], outcome: Outcome): Promise<void> {
-    const job = await this.#find(id)
-    const canMove = job !== undefined && job.state !== 'reserved' && from.includes(job.state)
-    if (!canMove || !await this.#storage.finish(job, undefined, outcome)) {
-      const isBlocked = job?.isBlocked === true && outcome.to !== 'deleted'
-      throw isBlocked ? await blockedError(this.#storage, id) : wrongStateError(id, job, from)
-    }
-    this.#workers.wake()
-    this.#waiters.wake(id)
-  }
-
-  #lost (job: Job): RingMQError {
-    this.#held.drop(job)
-    return new RingMQError(
-      'NOT_RESERVED',
-      `job ${job.id} is no longer reserved: it was finished already, or its TTR of ${job.ttrMs} ms expired`
-    )
-  }
-
-  async #call<T> (request: () => Promise<T>, bytes = 0): Promise<T> {
-    this.#checkAccepting()
-    return await this.#calls.run(request, bytes)
-  }
-
-  /** During a stop, calls are accepted for as long as workers have jobs, because they may be part of that work. */
-  #checkAccepting (): void {
-    if (this.#isClosed || this.#held.isIdle) this.#checkOpen()
-  }
-
-  async #open (): Promise<void> {
-    if (storagesInUse.has(this.#storage)) {
-      throw new RingMQError('INVALID_ARGUMENT', 'another queue uses this storage: create a new one for each queue')
-    }
-    storagesInUse.add(this.#storage)
-    try {
-      await this.#storage.open()
-    } catch (error) {
-      storagesInUse.delete(this.#storage)
-      throw error
-    }
-    this.#isStarted = true
-    // The queue was stopped while the storage was opening, and the stop did not wait.
-    if (this.#isClosed) await this.#closeStorage()
-  }
-
-  #checkOpen (): void {
-    this.#checkNotStopped()
-    if (!this.#isStarted) throw new RingMQError('NOT_STARTED', 'the queue is not started: await queue.start() first')
-  }
-
-  #checkNotStopped (): void {
-    if (this.#lifecycle.state !== 'running') throw new RingMQError('CLOSED', 'the queue was stopped')
-  }
-
-  async #drain (): Promise<void> {
-    const ending = this.#workers.endAll()
-    await this.#started?.catch(() => {})
-    await ending
-    do await Promise.all([this.#held.idle(), this.#calls.idle()])
-    while (!this.#held.isIdle || !this.#calls.isIdle)
-  }
-
-  async #release (): Promise<void> {
-    this.#cutting.abort(new RingMQError('CLOSED', 'the queue is stopping'))
-    if (!this.#held.isIdle) {
-      await within(reactMsMax, this.#held.idle())
-      // A job that was reserved without a task stays reserved, because its worker may continue, even in another
-      // process.
-      for (const { job, hasHandler, outcome } of this.#held.all()) {
-        if (hasHandler || outcome !== undefined) this.#releaseJob(job, outcome)
-      }
-    }
-    // A claim that is still in flight may return jobs, which are released too.
-    await within(giveBackMsMax, this.#workers.endAll().then(async () => await this.#calls.idle()))
-    this.#isClosed = true
-    this.#waiters.close(this.cut.reason)
-    for (const { job } of this.#held.all()) this.#held.drop(job)
-    this.#calls.abandon(
-      new RingMQError('CLOSED', 'the queue stopped with the call in flight: it may have had its effect')
-    )
-    if (!this.#isStarted) return
-    const { expired } = this.#lifecycle
-    const closing = this.#closeStorage()
-    closing.catch(() => {})
-    await unlessAborted(expired, async () => await closing).catch(async error => {
-      if (!expired.aborted) throw error
-      await within(reactMsMax, closing)
-    })
-  }
-
-  async #closeStorage (): Promise<void> {
-    await this.#storage.close().finally(() => storagesInUse.delete(this.#storage))
+    await this.#core.finish(job, outcome)
   }
 }
 
-const errorOf = ({ error }: Pick<ReleaseOptions, 'error'>): string | undefined =>
-  error === undefined ? undefined : lastErrorOf(error)
+const noSchedule = (name: string, topic: string | undefined): RingMQError =>
+  new RingMQError('NOT_FOUND', `no schedule ${topic === undefined ? '' : `of ${shown(topic)} `}is named ${shown(name)}`)
 
 function checkJob (job: Job): void {
   if (typeof job !== 'object' || job === null || typeof job.token !== 'string') {

@@ -1,6 +1,7 @@
 /** The status of a job, as programs see it. Results and progress are bytes for a queue, and values for a task. */
 import { isUtf8 } from 'node:buffer'
 import type { Duration } from '../client/arguments.ts'
+import type { Json } from './json.ts'
 import type { StatusState, StoredStatus } from './storage-features.ts'
 
 /** The state of a job, with its result, last error or progress. */
@@ -22,6 +23,17 @@ export interface ChildStatus<Result = Buffer, Progress = Buffer> extends JobStat
   readonly topic: string
 }
 
+/**
+ * The status of a task's job. Its result and progress have passed through JSON. If the state is `done`, `result` has
+ * the handler's type; it is absent only if `isResultDropped` says so.
+ */
+export type TaskStatus<Result = unknown, Progress = unknown> =
+  JobStatus<Json<Result>, Json<Progress>> &
+  ({ readonly state: 'done', readonly result: Json<Result> } | { readonly state: Exclude<StatusState, 'done'> })
+
+/** The status of a child, as a handler gets it. */
+export type TaskChildStatus<Result = unknown> = TaskStatus<Result> & Pick<ChildStatus, 'id' | 'topic'>
+
 /** Options of `queue.waitFor` and `task.waitFor`. */
 export interface WaitForOptions<Progress = Buffer> {
   /** How long to wait before the call returns the state `pending`. By default there is no limit. */
@@ -42,8 +54,10 @@ export function parsed (bytes: Buffer): unknown {
   }
 }
 
-export const parsedStatus = <Result>({ result, progress, ...status }: StoredStatus): JobStatus<Result, unknown> => ({
+export const parsedStatus = <Result, Progress>(
+  { result, progress, ...status }: StoredStatus
+): TaskStatus<Result, Progress> => ({
   ...status,
-  ...result !== undefined && { result: parsed(result) as Result },
+  ...result !== undefined && { result: parsed(result) },
   ...progress !== undefined && { progress: parsed(progress) }
-})
+} as TaskStatus<Result, Progress>)

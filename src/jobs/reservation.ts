@@ -5,11 +5,14 @@ import { cryptoRandom } from '../base/prng.ts'
 import { startDeadline } from '../client/deadlines.ts'
 import { RingMQError } from '../client/errors/error.ts'
 import { sleep, startTimer } from '../client/timers.ts'
+import { checkedProgress } from './feature-arguments.ts'
 import type { Hold } from './held-jobs.ts'
 import type { Job } from './job.ts'
-import type { QueueAccess } from './job-queue.ts'
+import type { QueueCore } from './queue-core.ts'
+import type { StatusWatcher } from './status-polls.ts'
 import { reactMsMax } from './stopping.ts'
 import type { Outcome } from './storage.ts'
+import type { StoredStatus } from './storage-features.ts'
 
 /** The job is touched after a third of its TTR, which leaves time to retry a touch that gets no response. */
 const touchFraction = 1 / 3
@@ -22,9 +25,11 @@ interface Progress {
   readonly onRejected: (error: unknown) => void
 }
 
-export class Reservation {
+export class Reservation implements StatusWatcher {
   readonly job: Job
-  readonly #queue: QueueAccess
+  /** The call of a handler that was abandoned, and may still be running. */
+  unfinished: Promise<unknown> | undefined
+  readonly #queue: QueueCore
   readonly #hold: Hold
   readonly #backOff: BackOff
   readonly #aborting = new AbortController()
@@ -34,7 +39,10 @@ export class Reservation {
   #cancelTimeout = nothing
   #isOver = false
   #isCut = false
+  #isCancelled = false
   #hasHung = false
+  /** The reservation expires between these two times. */
+  #certainUntilMs = 0
   #deadlineMs = 0
   /** Every touch carries it, because a broker forgets it in a failover. */
   #progress: Progress | undefined
@@ -46,10 +54,11 @@ export class Reservation {
   #isTouchNear = false
 
   /** Must be followed by {@link close}. */
-  constructor (queue: QueueAccess, job: Job) {
+  constructor (queue: QueueCore, job: Job) {
     this.job = job
     this.#queue = queue
-    this.#hold = queue.held.beginHandler(job)
+    this.#hold = queue.held.beginHandler(job, () => this.#cancel())
+    queue.cancellations?.add(this)
     const msMax = Math.min(job.ttrMs / 10, 2000)
     this.#backOff = { firstMs: Math.min(msMax, 50), msMax }
     // The job may be lost while no handler runs.
@@ -57,7 +66,19 @@ export class Reservation {
     this.#renew(systemClock.monotonicMs())
   }
 
-  /** Aborted when the handler should end: it has timed out, the job is lost, or the timeout of a stop has expired. */
+  get id (): number {
+    return this.job.id
+  }
+
+  get topic (): string {
+    return this.job.topic
+  }
+
+  get isCancelled (): boolean {
+    return this.#isCancelled
+  }
+
+  /** Aborted when the handler should end: it or a stop has timed out, or the job is cancelled or lost. */
   get signal (): AbortSignal {
     return this.#aborting.signal
   }
@@ -86,7 +107,22 @@ export class Reservation {
    */
   async run (handler: () => unknown, msMax: number): Promise<unknown> {
     this.#cancelTimeout = startTimer(msMax, () => this.#timeOut(msMax))
-    return await Promise.race([handler(), this.#abandoned.promise])
+    const running = handler()
+    try {
+      return await Promise.race([running, this.#abandoned.promise])
+    } catch (error) {
+      this.unfinished = Promise.allSettled([running])
+      throw error
+    }
+  }
+
+  onStatus (status: StoredStatus): void {
+    if (!this.hasOutcome && this.#showsCancellation(status)) this.#cancel()
+  }
+
+  /** Touches report an outage, and notice a cancellation if polls cannot. */
+  onError ({ canRetry }: RingMQError): void {
+    if (!canRetry) this.#queue.cancellations?.remove(this)
   }
 
   /**
@@ -96,7 +132,7 @@ export class Reservation {
   report (value: unknown, onRejected: Progress['onRejected']): void {
     if (this.#isProgressRejected) return
     try {
-      this.#progress = { bytes: this.#queue.checkedProgress(JSON.stringify(value) ?? 'null'), onRejected }
+      this.#progress = { bytes: checkedProgress(this.#queue.storage, JSON.stringify(value) ?? 'null'), onRejected }
     } catch (error) {
       if (!this.#hasInvalidProgress) onRejected(error)
       this.#hasInvalidProgress = true
@@ -129,6 +165,7 @@ export class Reservation {
         const { code, canRetry } = error as RingMQError
         // The earlier request has probably had its effect. A queue that has closed has given the job back.
         if ((code === 'NOT_RESERVED' && earlier !== undefined) || code === 'CLOSED') return
+        if (code === 'NOT_RESERVED' && await this.#wasCancelled()) return
         if (!canRetry || this.#isCut) throw error
         await sleep(backOffMs(this.#backOff, failures, cryptoRandom))
         if (this.#isOver) throw error
@@ -141,7 +178,29 @@ export class Reservation {
     this.#cancelTouch()
     this.#cancelDeadline()
     this.#cancelTimeout()
+    this.#queue.cancellations?.remove(this)
     this.#queue.held.endHandler(this.job)
+  }
+
+  /** A job without `keep` leaves no status. While the reservation holds, no other worker can have removed it. */
+  #showsCancellation ({ state }: StoredStatus): boolean {
+    return state === 'cancelled' || (state === 'unknown' && systemClock.monotonicMs() < this.#certainUntilMs)
+  }
+
+  /** Finds out why the storage has rejected the token. */
+  async #wasCancelled (): Promise<boolean> {
+    if (this.#queue.cancellations === undefined || systemClock.monotonicMs() >= this.#certainUntilMs) return false
+    const reading = this.#queue.use('results', storage => storage.status(this.id))
+    return await reading.then(status => this.#showsCancellation(status), () => false)
+  }
+
+  /** The handler is not abandoned, so a stop waits while it cleans up. */
+  #cancel (): void {
+    if (this.#isOver) return
+    this.#isOver = this.#isCancelled = true
+    this.#cancelDeadline()
+    this.#queue.cancellations?.remove(this)
+    this.#end(new RingMQError('CANCELLED', `job ${this.id} was cancelled`))
   }
 
   get #isFinished (): boolean {
@@ -158,7 +217,8 @@ export class Reservation {
     const leftMs = this.#deadlineMs - this.#backOff.msMax - systemClock.monotonicMs()
     this.#cancelTimeout = startTimer(Math.max(0, leftMs), () => {
       this.#hasHung = true
-      this.#abandoned.reject(new RingMQError('NOT_RESERVED', `the handler of job ${id} kept running after its timeout`))
+      const message = `the handler of job ${id} kept running after its timeout, and keeps its slot until it returns`
+      this.#abandoned.reject(new RingMQError('NOT_RESERVED', message))
     })
     this.#end(new RingMQError('TIMEOUT', `the handler of job ${id} took longer than ${msMax} ms`))
   }
@@ -171,6 +231,7 @@ export class Reservation {
     const { id, ttrMs } = this.job
     const nowMs = systemClock.monotonicMs()
     this.#cancelDeadline()
+    this.#certainUntilMs = requestedMs + ttrMs
     this.#deadlineMs = nowMs + ttrMs
     this.#cancelDeadline = startDeadline(this.#deadlineMs, () => {
       this.#lose(new RingMQError('NOT_RESERVED', `the TTR of job ${id} expired`))
@@ -203,7 +264,9 @@ export class Reservation {
     } catch (error) {
       if (this.#isOver) return
       const { code, canRetry } = error as RingMQError
-      if (code === 'NOT_RESERVED' && !this.hasOutcome) return this.#lose(error)
+      if (code === 'NOT_RESERVED' && !this.hasOutcome) {
+        return await this.#wasCancelled() ? this.#cancel() : this.#lose(error)
+      }
       if (progress !== undefined && code !== 'NOT_RESERVED' && !canRetry && !this.#isProgressRejected) {
         this.#isProgressRejected = true
         progress.onRejected(error)

@@ -5,36 +5,69 @@
 import { systemClock } from '../base/clock.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { sleep, startTimer } from '../client/timers.ts'
-import { checkedCount, checkedDuration, checkOptions } from './arguments.ts'
+import { checkedDuration, checkedId, checkOptions } from './arguments.ts'
 import type { WaitForOptions } from './job-status.ts'
+import { pollMs, StatusPolls, type StatusWatcher } from './status-polls.ts'
 import type { JobStorage } from './storage.ts'
 import type { StoredStatus } from './storage-features.ts'
 import { withFeature } from './support.ts'
 
 const waitersMax = 10_000
-const pollMs = 200
 
-interface Waiter {
-  /** Aborted to end the current wait or pause. */
-  waking: AbortController | undefined
-  /** After its timeout, a waiter takes the next status that it reads. */
-  state: 'waiting' | 'expired' | 'left'
-  readonly reject: (reason: unknown) => void
+class Waiter implements StatusWatcher {
+  readonly id: number
+  readonly result = Promise.withResolvers<StoredStatus>()
+  /** After its timeout, a waiter takes the next status or error that it gets. */
+  state: 'waiting' | 'expired' | 'left' = 'waiting'
+  readonly #onProgress: WaitForOptions['onProgress']
+  #shown: Buffer | undefined
+
+  constructor (id: number, onProgress: WaitForOptions['onProgress']) {
+    this.id = id
+    this.#onProgress = onProgress
+  }
+
+  onStatus (status: StoredStatus): void {
+    const { state, progress } = status
+    try {
+      if (progress !== undefined && this.#shown?.equals(progress) !== true) this.#onProgress?.(this.#shown = progress)
+    } catch (error) {
+      return this.fail(error)
+    }
+    if (state === 'pending' && this.state === 'waiting') return
+    this.state = 'left'
+    this.result.resolve(status)
+  }
+
+  onError (error: RingMQError): void {
+    if (this.state !== 'waiting' || error.canRetry !== true) this.fail(error)
+  }
+
+  fail (reason: unknown): void {
+    this.state = 'left'
+    this.result.reject(reason)
+  }
 }
+
+/** The reason is explicit, because each abort would otherwise create an error with a stack trace. */
+const ended = 'the wait has ended'
 
 export class StatusWaiters {
   readonly #storage: JobStorage
   readonly #byJob = new Map<number, Set<Waiter>>()
+  readonly #polls: StatusPolls
   #count = 0
+  #isClosed = false
 
   constructor (storage: JobStorage) {
     this.#storage = storage
+    this.#polls = new StatusPolls(storage)
   }
 
   /** @throws RingMQError  TOO_MANY_WAITING; CLOSED; the signal's reason; an error of the storage that persists */
   async wait (id: number, options: WaitForOptions): Promise<StoredStatus> {
     checkOptions(options, ['timeout', 'signal', 'onProgress'])
-    checkedCount('id', id, Number.MAX_SAFE_INTEGER)
+    checkedId(id)
     const timeoutMs = checkedDuration('timeout', options.timeout, 0) ?? Infinity
     const { onProgress, signal } = options
     if (onProgress !== undefined && typeof onProgress !== 'function') {
@@ -46,25 +79,36 @@ export class StatusWaiters {
       })
     }
     signal?.throwIfAborted()
-    const { promise, resolve, reject } = Promise.withResolvers<StoredStatus>()
-    const waiter: Waiter = { waking: undefined, state: timeoutMs === 0 ? 'expired' : 'waiting', reject }
+    withFeature(this.#storage, 'results')
+    const waiter = new Waiter(id, onProgress)
+    if (timeoutMs === 0) waiter.state = 'expired'
     const waiters = this.#byJob.get(id) ?? new Set()
     this.#byJob.set(id, waiters.add(waiter))
     this.#count++
-    const abort = (): void => reject(signal!.reason)
+    const waiting = this.#storage.canWait === true && onProgress === undefined ? new AbortController() : undefined
+    const abort = (): void => {
+      waiter.fail(signal!.reason)
+      waiting?.abort(ended)
+    }
     signal?.addEventListener('abort', abort)
     const cancelTimeout = startTimer(timeoutMs, () => {
       waiter.state = 'expired'
-      wake(waiter)
+      if (waiting === undefined) this.#polls.refresh(waiter)
+      else waiting.abort(ended)
     })
-    this.#watch(id, waiter, resolve, onProgress).catch(reject)
+    if (waiting === undefined) {
+      this.#polls.add(waiter)
+      this.#polls.refresh(waiter)
+    } else {
+      this.#watch(waiter, waiting.signal).catch(error => waiter.fail(error))
+    }
     try {
-      return await promise
+      return await waiter.result.promise
     } finally {
       cancelTimeout()
       signal?.removeEventListener('abort', abort)
-      waiter.state = 'left'
-      wake(waiter)
+      if (this.#isClosed) waiting?.abort(ended)
+      this.#polls.remove(waiter)
       this.#count--
       if (waiters.delete(waiter) && waiters.size === 0) this.#byJob.delete(id)
     }
@@ -72,43 +116,23 @@ export class StatusWaiters {
 
   /** Reads the job's status again, because this queue has changed the job. */
   wake (id: number): void {
-    if (this.#count > 0 && this.#storage.canWait !== true) this.#byJob.get(id)?.forEach(wake)
+    if (this.#count === 0 || this.#storage.canWait === true) return
+    for (const waiter of this.#byJob.get(id) ?? []) this.#polls.refresh(waiter)
   }
 
   /** Rejects all waits with this error. */
   close (error: unknown): void {
-    for (const waiters of this.#byJob.values()) for (const { reject } of waiters) reject(error)
+    this.#isClosed = true
+    for (const waiters of this.#byJob.values()) for (const waiter of waiters) waiter.fail(error)
   }
 
-  async #watch (
-    id: number,
-    waiter: Waiter,
-    resolve: (status: StoredStatus) => void,
-    onProgress: WaitForOptions['onProgress']
-  ): Promise<void> {
-    const storage = withFeature(this.#storage, 'results')
-    const canWait = this.#storage.canWait === true && onProgress === undefined
-    const isWaiting = (): boolean => waiter.state === 'waiting'
-    const hasLeft = (): boolean => waiter.state === 'left'
-    let shown: Buffer | undefined
-    while (!hasLeft()) {
-      const { signal } = waiter.waking = new AbortController()
+  async #watch (waiter: Waiter, signal: AbortSignal): Promise<void> {
+    while (waiter.state !== 'left') {
       const startedMs = systemClock.monotonicMs()
-      const status = await storage.status(id, canWait && isWaiting() ? signal : undefined).catch(error => {
-        if (!isWaiting() || (error as RingMQError).canRetry !== true) throw error
-      })
-      if (status?.progress !== undefined && shown?.equals(status.progress) !== true && !hasLeft()) {
-        onProgress?.(shown = status.progress)
-      }
-      if (status !== undefined && (status.state !== 'pending' || !isWaiting())) {
-        waiter.waking = undefined
-        return resolve(status)
-      }
+      await this.#storage.status!(waiter.id, waiter.state === 'waiting' ? signal : undefined)
+        .then(status => waiter.onStatus(status), error => waiter.onError(error))
       // The time of the call counts as a pause, so a storage that has waited is asked again at once.
-      await sleep(Math.max(0, startedMs + pollMs - systemClock.monotonicMs()), signal)
+      if (waiter.state === 'waiting') await sleep(Math.max(0, startedMs + pollMs - systemClock.monotonicMs()), signal)
     }
   }
 }
-
-/** The reason is explicit, because each abort would otherwise create an error with a stack trace. */
-const wake = (waiter: Waiter): void => waiter.waking?.abort('the wait has changed')

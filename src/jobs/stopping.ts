@@ -2,6 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { startTimer } from '../client/timers.ts'
+import type { Job } from './job.ts'
 import type { Outcome } from './storage.ts'
 
 /** After the timeout of a stop, workers have this long to react to their signal before their jobs are given back. */
@@ -15,6 +16,9 @@ export const givenBack: Outcome = { to: 'ready', delayMs: 0, postpone: true }
 export interface RunningHandler {
   /** The task and the queue, whose stops wait for this handler. */
   readonly owners: readonly object[]
+  readonly job: Job
+  /** Notes that the handler asks what has become of a job, and so may be waiting for it. */
+  readonly awaits: (id: number) => void
   isRunning: boolean
 }
 

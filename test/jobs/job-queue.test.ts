@@ -116,15 +116,17 @@ t.test('release, bury and kick', async t => {
   t.strictSame(await queue.allStats(), new Map())
 })
 
-t.test('the id is enough to delete a job that this queue holds, but not one that another queue holds', async t => {
+t.test('deleting by id completes a job that this queue has reserved, and cancels one that another queue holds', async t => {
   const path = join(t.testdir(), 'jobs.db')
   await using queue = await new JobQueue({ storage: new SQLiteStorage({ path }) }).start()
   await using other = await new JobQueue({ storage: new SQLiteStorage({ path }) }).start()
-  const id = await queue.put('a', 'x')
-  const job = await queue.reserve('a')
-  await t.rejects(other.delete(id), { code: 'NOT_FOUND', message: /with the job that reserve returned/ })
+  const [id, second] = [await queue.put('a', 'x', { keep: '1h' }), await queue.put('a', 'y', { keep: '1h' })]
+  const [job] = await queue.reserveBatch('a', 2)
+  await other.delete(second)
+  await t.rejects(queue.delete(second), { code: 'NOT_FOUND' })
   await queue.delete(id)
   t.strictSame([queue.holds(job!), await queue.peek(id)], [false, undefined])
+  t.strictSame([await queue.status(id), await queue.status(second)], [{ state: 'done' }, { state: 'cancelled' }])
 })
 
 t.test('what is due is shown as ready, although nobody waits', async t => {

@@ -1,7 +1,8 @@
 /** Helpers that the storage tests share. */
-import type { JobStorage, NewJob, StoredJob } from '../../src/jobs/storage.ts'
+import type { JobStorage, StoredJob } from '../../src/jobs/storage.ts'
+import type { NewFlowJob } from '../../src/jobs/storage-features.ts'
 
-export const newJob = (topic: string, more: Partial<NewJob> = {}): NewJob => ({
+export const newJob = (topic: string, more: Partial<NewFlowJob> = {}): NewFlowJob => ({
   topic,
   body: Buffer.from(`of ${topic}`),
   priority: 1024,

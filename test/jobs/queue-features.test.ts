@@ -157,7 +157,7 @@ t.test('workers without a task complete, fail, report and cancel', async t => {
 t.test('waiting workers get their jobs when a limit admits them', async t => {
   await using queue = await new JobQueue().start()
   await queue.setLimits('rated', { rate: 1, per: '20ms' })
-  t.strictSame(await queue.limits('rated'), { rate: 1, burst: 1, per: 20 })
+  t.strictSame(await queue.limits('rated'), { rate: 1, per: 20 })
   await queue.setLimits('single', { concurrency: 1 })
   await queue.putBatch(['rated', 'rated', 'rated', 'single', 'single'].map(topic => ({ topic, body: '', ttr: '1h' })))
   const rated = await Promise.all([1, 2, 3].map(async () => (await queue.reserve('rated'))!))
@@ -314,7 +314,7 @@ t.test('invalid arguments are named, and nothing is stored', async t => {
     [() => queue.setLimits('a', { concurrency: 0 }), /concurrency/],
     [() => queue.setLimits('a', { attemptsMax: 65_536 }), /attemptsMax.*65535/],
     [() => queue.setLimits('a', { per: '1s' }), /need a rate/],
-    [() => queue.setLimits('a', { rate: 1, per: '1h' }), /per/],
+    [() => queue.setLimits('a', { rate: 1, per: '25h' }), /per/],
     [() => queue.setSchedule('s', job, { cron: '61 * * * *' }), /cron expression/],
     [() => queue.setSchedule('s', job, { cron: '@daily', timeZone: 'Europe/Atlantis' }), /Atlantis/],
     [() => queue.setSchedule('s', job, { every: '10ms' }), /interval/],

@@ -8,7 +8,8 @@ import { RingMQError } from '../../src/client/errors/error.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { MemoryStorage } from '../../src/jobs/memory/storage.ts'
 import { SQLiteStorage } from '../../src/jobs/sqlite/storage.ts'
-import { Task, type TaskRun } from '../../src/jobs/task.ts'
+import { Task } from '../../src/jobs/task.ts'
+import type { TaskRun } from '../../src/jobs/task-options.ts'
 import { blockEventLoop } from '../client/outage-kit.ts'
 import { until } from '../until.ts'
 import { VirtualClock } from './virtual-clock.ts'
@@ -197,14 +198,15 @@ t.test('handlers that return at the timeout of a stop have their jobs released',
   for (const id of ids) t.match(await storage.find(id), { state: 'ready', attempts: 0 })
 })
 
-t.test('a handler that does not heed its signal loses the job, and its place goes to the next one', async t => {
+t.test('a handler that does not heed its signal loses the job, and keeps its slot until it returns', async t => {
   await using queue = await new JobQueue().start()
   const done: string[] = []
   const errors: string[] = []
+  const hanging = Promise.withResolvers<void>()
   const task = new Task<string>(queue, {
     topic: 'a',
     handler: async value => {
-      if (value === 'hangs') await new Promise(() => {})
+      if (value === 'hangs') await hanging.promise
       else done.push(value)
     },
     retries: 0,
@@ -215,6 +217,8 @@ t.test('a handler that does not heed its signal loses the job, and its place goe
   await task.put('hangs', { ttr: 50 })
   await task.put('works')
   await until(async () => (await queue.stats('a')).buried === 1)
+  t.hasStrict(await queue.stats('a'), { ready: 1 })
+  hanging.resolve()
   await until(() => done.length === 1)
   t.equal(errors[0], 'NOT_RESERVED')
   t.ok(errors.includes('TOO_MANY_ATTEMPTS'), 'it is not begun for ever')
@@ -501,7 +505,15 @@ t.test('a handler that hangs beyond its timeout has failed, and its job is no su
   const storage = new MemoryStorage({ clock: new VirtualClock() })
   await using queue = await new JobQueue({ storage }).start()
   const handler = async (): Promise<void> => await new Promise(() => {})
-  const task = new Task<void>(queue, { topic: 'a', handler, retries: 1, backOff: 0, timeout: 1, onError: () => {} })
+  const task = new Task<void>(queue, {
+    topic: 'a',
+    handler,
+    concurrency: 2,
+    retries: 1,
+    backOff: 0,
+    timeout: 1,
+    onError: () => {}
+  })
   task.start()
   const id = await task.put(undefined, { ttr: 200 })
   await until(async () => (await queue.stats('a')).buried === 1)

@@ -12,6 +12,31 @@ export function errorText (error: unknown, bytesMax: number): string {
   const parts = chainOf(error).map((link, i) =>
     (i === 0 ? '' : '; caused by ') + withoutSecrets(textOf(link, i > 0).slice(0, searchedLengthMax))
   )
+  return joinedWithin(parts, bytesMax)
+}
+
+/** Returns the stack traces of an error and its causes in at most `bytesMax` bytes, or '' if it has none. */
+export function errorStack (error: unknown, bytesMax: number): string {
+  if (framesOf(error) === '') return ''
+  // A long message is cut first, or it would leave no space for the frames.
+  const parts = chainOf(error).map((link, i) =>
+    (i === 0 ? '' : '\ncaused by ') +
+    cutText(withoutSecrets(textOf(link, i > 0).slice(0, searchedLengthMax)), bytesMax / 4) + framesOf(link)
+  )
+  return joinedWithin(parts, bytesMax)
+}
+
+function framesOf (error: unknown): string {
+  try {
+    const { stack } = error as { stack: string }
+    const start = stack.indexOf('\n    at ')
+    return start < 0 ? '' : withoutSecrets(stack.slice(start, start + searchedLengthMax))
+  } catch {
+    return ''
+  }
+}
+
+function joinedWithin (parts: string[], bytesMax: number): string {
   // The shortest parts take their share first, and leave the unused bytes to the longer ones.
   const byLength = [...parts.keys()].sort((a, b) => parts[a]!.length - parts[b]!.length)
   let leftBytes = bytesMax

@@ -29,6 +29,7 @@ export type RingMQErrorCode =
   'NOT_STARTED' |
   'NOT_FOUND' |
   'NOT_RESERVED' |
+  'CANCELLED' |
   'TOO_MANY_ATTEMPTS' |
   'RESULT_DROPPED' |
   'QUEUE_FULL' |
@@ -79,8 +80,9 @@ export type RingMQErrorCode =
  * | `TABLE_FULL` | the table has stopped, because it needs more memory than its `maxBytes` |
  * | `TABLE_STALE` | the table reloads, because it was behind for longer than `delete.retention.ms` |
  * | `NOT_STARTED` | `queue.start()` was not called |
- * | `NOT_FOUND` | the job does not exist, or is in a different state |
- * | `NOT_RESERVED` | the job's time to run (TTR) expired, so another worker may have it |
+ * | `NOT_FOUND` | the job or schedule does not exist, or is in a different state |
+ * | `NOT_RESERVED` | the job's time to run (TTR) expired, so another worker may have it; or it was cancelled |
+ * | `CANCELLED` | the job of a running handler was cancelled; this is the reason of its signal |
  * | `TOO_MANY_ATTEMPTS` | a job was started repeatedly, but never finished or failed |
  * | `RESULT_DROPPED` | a job is complete, but its handler's return value is too large or cannot be written as JSON |
  * | `QUEUE_FULL` | the storage accepts no more jobs |

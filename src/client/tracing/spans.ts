@@ -1,12 +1,13 @@
 /**
  * Creates OpenTelemetry spans that follow the semantic conventions for messaging and Kafka, and propagates trace
- * context in message headers.
+ * context in message headers and beside the bodies of jobs.
  *
  * An OpenTelemetry SDK registers itself in a global that all copies of `@opentelemetry/api` share. That package is
  * loaded only after such a registration, so it is an optional dependency.
  */
 import type * as Api from '@opentelemetry/api'
 import type { HostPort } from '../../base/address.ts'
+import { jobBounds } from '../../base/domain/job-bounds.ts'
 import { loadPackage } from '../../base/load-package.ts'
 import { withoutSecrets } from '../../base/text/secrets.ts'
 import type { RawMessage } from '../arguments.ts'
@@ -129,8 +130,46 @@ export async function commitInSpan (
   await untilDone(startSpan('commit', places, { client, kind: SpanKind.CLIENT, group }, context.active()), commit)
 }
 
+/** Puts jobs in a span. `put` gets the span's context as a text, which the storage keeps for the jobs' workers. */
+export async function putInSpan<R> (
+  jobs: ReadonlyArray<{ readonly topic: string }>,
+  put: (trace: string | undefined) => Promise<R>
+): Promise<R> {
+  const { context, propagation, SpanKind, trace } = api!
+  const active = context.active()
+  const span = startSpan('send', jobs, { system: 'ringmq', kind: SpanKind.PRODUCER, isBatch: jobs.length > 1 }, active)
+  const carrier: Record<string, string> = {}
+  propagation.inject(trace.setSpan(active, span), carrier)
+  // Baggage can be of any size, and the trace continues without it.
+  const text = [carrier, { ...carrier, baggage: undefined }].map(fields => JSON.stringify(fields))
+    .find(text => text !== '{}' && Buffer.byteLength(text) <= jobBounds.traceBytesMax)
+  return await untilDone(span, async () => await put(text))
+}
+
+/** Runs one attempt of a job in a span, which is a child of the span that has put the job. */
+export async function runJobInSpan (
+  job: { readonly id: number, readonly topic: string, readonly attempts: number, readonly trace?: string | undefined },
+  work: () => unknown
+): Promise<unknown> {
+  const { context, SpanKind, trace } = api!
+  const parent = contextOfJob(job.trace)
+  const span = startSpan('process', [{ topic: job.topic }], { system: 'ringmq', kind: SpanKind.CONSUMER }, parent)
+  span.setAttributes({ 'messaging.message.id': String(job.id), 'messaging.ringmq.job.attempt': job.attempts })
+  return await untilDone(span, async () => await context.with(trace.setSpan(parent, span), work))
+}
+
+/** Any client can have written the text, and one that cannot be read must not fail its job. */
+function contextOfJob (text = '{}'): Api.Context {
+  try {
+    return contextOf(JSON.parse(text))
+  } catch {
+    return api!.ROOT_CONTEXT
+  }
+}
+
 interface SpanDetails {
-  readonly client: SpanClient | undefined
+  readonly system?: 'kafka' | 'ringmq'
+  readonly client?: SpanClient | undefined
   readonly kind: Api.SpanKind
   readonly links?: Api.Link[]
   readonly isBatch?: boolean
@@ -145,14 +184,14 @@ function startSpan (
   details: SpanDetails,
   parent: Api.Context
 ): Api.Span {
-  const { client, kind, links = [], isBatch = false, group } = details
+  const { system = 'kafka', client, kind, links = [], isBatch = false, group } = details
   const [first = {}] = places
   const topic = places.every(({ topic }) => topic === first.topic) ? first.topic : undefined
   const partition = topic !== undefined && places.every(({ partition }) => partition === first.partition)
     ? first.partition
     : undefined
   const attributes = {
-    'messaging.system': 'kafka',
+    'messaging.system': system,
     'messaging.operation.name': operation,
     'messaging.operation.type': operationTypes[operation],
     ...(client === undefined ? {} : clientAttributes(client)),

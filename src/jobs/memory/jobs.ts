@@ -1,9 +1,12 @@
 /** The jobs of a storage in memory: their changes of state, their results, and the bytes that they take. */
 import type { Clock } from '../../base/clock.ts'
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
+import { stacksBytesMax } from '../bounds.ts'
 import {
   admitResult,
+  childCounts,
   type Counter,
+  debounce,
   type Ending,
   finishedJobBytes,
   isFinished,
@@ -14,7 +17,7 @@ import {
 } from '../flow-rules.ts'
 import { type Extras, MemoryTopic, type Row } from './topic.ts'
 import { type NewJob, type Outcome, sweepJobsMax } from '../storage.ts'
-import type { StoredStatus } from '../storage-features.ts'
+import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../storage-features.ts'
 
 export interface MemoryNode extends JobNode {
   readonly row: Row
@@ -39,6 +42,11 @@ const noExtras: Readonly<Extras> = {
   unfinishedChildren: 0,
   buriedDescendants: 0,
   lastError: '',
+  stack: '',
+  debounceId: '',
+  trace: '',
+  keepFailedMs: 0,
+  expiry: undefined,
   progress: undefined,
   isResultDropped: false,
   isRun: false,
@@ -55,6 +63,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   readonly #finished = { count: 0, bytes: 0 }
   readonly #clock: Clock
   #bytes = 0
+  #stacksBytes = 0
   #lastId = 0
 
   constructor (bytesMax: number, clock: Clock) {
@@ -62,8 +71,9 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     this.#clock = clock
   }
 
-  get nextId (): number {
-    return this.#lastId + 1
+  /** Yields a topic's jobs whose ids are above `afterId`, in ascending order. */
+  *rowsOf (topic: MemoryTopic | undefined, afterId: number): Generator<Row> {
+    for (const row of this.#rows.values()) if (row.id > afterId && row.topic === topic) yield row
   }
 
   row (id: number): Row | undefined {
@@ -82,17 +92,18 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   }
 
   /** Returns the id of the job that has this job's unique id. */
-  holderOf ({ topic, uniqueId }: NewJob): number | undefined {
+  holderOf ({ topic, uniqueId }: Pick<NewJob, 'topic' | 'uniqueId'>): number | undefined {
     const row = uniqueId === undefined ? undefined : this.topics.get(topic)?.byUniqueId.get(uniqueId)
     if (row === undefined || !this.#hasExpired(row)) return row?.id
     this.delete(row)
     return undefined
   }
 
-  insert ({ topic: name, body, priority, delayMs, ttrMs, uniqueId, key, keepMs }: NewJob, relatives?: Relatives): Row {
+  insert (job: NewJob, relatives?: Relatives): Row {
+    const { topic: name, body, priority, delayMs, ttrMs, uniqueId } = job
+    const isBlocked = debounce(this, job) || (relatives !== undefined && relatives.unfinishedChildren > 0)
     let topic = this.topics.get(name)
     if (topic === undefined) this.topics.set(name, topic = new MemoryTopic(name))
-    const isPlain = key === undefined && keepMs === undefined && relatives === undefined
     const row: Row = {
       id: ++this.#lastId,
       topic,
@@ -106,15 +117,28 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
       state: 'ready',
       rank: 0,
       place: 0,
-      extras: isPlain ? undefined : { ...noExtras, key: key ?? '', keepMs: keepMs ?? 0, ...relatives }
+      extras: relatives !== undefined || hasExtras(job) ? newExtras(job, relatives) : undefined
     }
     this.#rows.set(row.id, row)
     this.#bytes += bytesOfRow(row)
     topic.rowCount++
     if (uniqueId !== undefined) topic.byUniqueId.set(uniqueId, row)
-    const isBlocked = relatives !== undefined && relatives.unfinishedChildren > 0
     this.#enter(row, isBlocked ? 'blocked' : delayMs > 0 ? 'delayed' : 'ready', delayMs)
     return row
+  }
+
+  /** @returns the id of the root */
+  insertFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): number {
+    const firstId = this.#lastId + 1
+    const counts = childCounts(jobs)
+    const rows = jobs.map((job, index) => {
+      const parent = job.parent === undefined ? 0 : firstId + job.parent
+      return this.insert(job, { parent, policy, unfinishedChildren: counts[index]! })
+    })
+    for (const [index, { parent }] of jobs.entries()) {
+      if (parent !== undefined) (rows[parent]!.extras!.children ??= []).push(firstId + index)
+    }
+    return this.#lastId
   }
 
   /** Records that a schedule has put the job. */
@@ -136,7 +160,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
     if (row.state === 'buried') row.attempts = row.crashes = 0
     if (row.state === 'reserved' && outcome.to === 'ready' && outcome.postpone === true) row.attempts--
-    this.#note(row, outcome.error)
+    this.#note(row, outcome.error, outcome.stack)
     row.topic.remove(row)
     row.priority = outcome.priority ?? row.priority
     this.#enter(row, delayMs > 0 ? 'delayed' : outcome.to, delayMs)
@@ -146,6 +170,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     const { topic } = row
     topic.remove(row)
     this.#rows.delete(row.id)
+    if (row.extras !== undefined) this.#setStack(row.extras)
     this.#bytes -= bytesOfRow(row)
     freeUniqueId(row)
     if (--topic.rowCount === 0) this.topics.delete(topic.name)
@@ -168,13 +193,30 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   node (id: number): MemoryNode | undefined {
     const row = this.row(id)
     if (row === undefined) return undefined
-    const { keepMs, parent, policy, lastError, unfinishedChildren, buriedDescendants } = row.extras ?? noExtras
+    const { keepMs, parent, policy, lastError, debounceId, unfinishedChildren, buriedDescendants } = row.extras ??
+      noExtras
     const { topic: { name: topic }, state } = row
-    return { row, id, topic, state, keepMs, parent, policy, lastError, unfinishedChildren, buriedDescendants }
+    return {
+      row,
+      id,
+      topic,
+      state,
+      keepMs,
+      parent,
+      policy,
+      lastError,
+      debounceId,
+      unfinishedChildren,
+      buriedDescendants
+    }
   }
 
   childIds ({ row }: MemoryNode): readonly number[] {
     return row.extras?.children ?? []
+  }
+
+  debounced ({ topic, debounceId }: Pick<JobNode, 'topic' | 'debounceId'>): MemoryNode[] {
+    return this.topics.get(topic)?.byDebounceId.get(debounceId)?.map(({ id }) => this.node(id)!) ?? []
   }
 
   content ({ row: { state, rank, body, extras = noExtras } }: MemoryNode): Partial<StoredStatus> {
@@ -196,6 +238,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   finish ({ row, keepMs }: MemoryNode, ending: Ending, outcome: Outcome): void {
     const { result, isDropped } = admitResult(this, outcome)
     this.#note(row, outcome.to === 'deleted' ? undefined : outcome.error)
+    this.#setStack(row.extras!)
     this.#bytes += result.length - row.body.length
     row.body = Buffer.from(result)
     row.extras!.isResultDropped = isDropped
@@ -254,12 +297,19 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   }
 
   /** Ends the progress of an attempt, and stores its error if it has one. */
-  #note (row: Row, error: string | undefined): void {
+  #note (row: Row, error: string | undefined, stack?: string): void {
     if (row.extras !== undefined) row.extras.progress = undefined
     if (error === undefined) return
     const extras = this.#extrasOf(row)
     this.#bytes += error.length - extras.lastError.length
     extras.lastError = error
+    this.#setStack(extras, stack)
+  }
+
+  #setStack (extras: Extras, stack = ''): void {
+    const others = this.#stacksBytes - Buffer.byteLength(extras.stack)
+    extras.stack = others + Buffer.byteLength(stack) <= stacksBytesMax(this.bytesMax) ? stack : ''
+    this.#stacksBytes = others + Buffer.byteLength(extras.stack)
   }
 
   /** The only place that changes a job's state. */
@@ -267,7 +317,17 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     row.state = state
     row.token = token
     row.rank = state === 'ready' ? row.priority : state === 'buried' ? 0 : this.#clock.monotonicMs() + waitMs
+    if (row.extras !== undefined) this.#followState(row, row.extras)
     row.topic.add(row)
+  }
+
+  #followState ({ id, state }: Row, extras: Extras): void {
+    const expires = state === 'buried' && extras.keepFailedMs > 0
+    extras.expiry = expires ? { id, rank: this.#clock.monotonicMs() + extras.keepFailedMs, place: 0 } : undefined
+    if (state !== 'buried' && !isFinished(state)) return
+    this.#bytes -= bytesOfKey(extras.debounceId) + (state === 'buried' ? 0 : extras.trace.length)
+    extras.debounceId = ''
+    if (state !== 'buried') extras.trace = ''
   }
 }
 
@@ -280,11 +340,24 @@ function freeUniqueId (row: Row): void {
 const plainBytes = ({ body, uniqueId }: Pick<NewJob, 'body' | 'uniqueId'>): number =>
   rowBytes + body.length + (uniqueId === undefined ? 0 : uniqueIdBytes + uniqueId.length)
 
-const bytesOfExtras = (key: string): number => extrasBytes + (key === '' ? 0 : keyBytes + key.length)
+type Options = Pick<NewJob, 'key' | 'keepMs' | 'keepFailedMs' | 'debounceId' | 'trace'>
+
+const hasExtras = ({ key, keepMs, keepFailedMs, debounceId, trace }: Options): boolean =>
+  (key ?? keepMs ?? keepFailedMs ?? debounceId ?? trace) !== undefined
+
+function newExtras (options: Options, relatives: Relatives | undefined): Extras {
+  const { key = '', keepMs = 0, keepFailedMs = 0, debounceId = '', trace = '' } = options
+  return { ...noExtras, key, keepMs, keepFailedMs, debounceId, trace, ...relatives }
+}
+
+const bytesOfKey = (key = ''): number => key === '' ? 0 : keyBytes + key.length
+
+const bytesOfExtras = ({ key, debounceId, trace = '' }: Options): number =>
+  extrasBytes + bytesOfKey(key) + bytesOfKey(debounceId) + trace.length
 
 const bytesOfRow = (row: Row): number =>
-  plainBytes(row) + (row.extras === undefined ? 0 : bytesOfExtras(row.extras.key) + row.extras.lastError.length)
+  plainBytes(row) + (row.extras === undefined ? 0 : bytesOfExtras(row.extras) + row.extras.lastError.length)
 
 /** Returns the memory that a new job will take. */
-export const bytesOf = (job: Pick<NewJob, 'body' | 'uniqueId' | 'key' | 'keepMs'>, isInFlow = false): number =>
-  plainBytes(job) + (isInFlow || job.key !== undefined || job.keepMs !== undefined ? bytesOfExtras(job.key ?? '') : 0)
+export const bytesOf = (job: Options & Pick<NewJob, 'body' | 'uniqueId'>, isInFlow = false): number =>
+  plainBytes(job) + (isInFlow || hasExtras(job) ? bytesOfExtras(job) : 0)

@@ -1,11 +1,13 @@
 /** Stores jobs in the memory of one process. */
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { isBefore } from '../../base/collections/heap.ts'
+import { jobBounds } from '../../base/domain/job-bounds.ts'
 import type { Size } from '../../client/arguments.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { checkedBytes, checkOptions } from '../arguments.ts'
-import { limitedTopicsMax } from '../bounds.ts'
+import { limitedTopicsMax, tooManyPauses } from '../bounds.ts'
 import {
+  charged,
   claimFairly,
   expiredOutcome,
   type FairTopic,
@@ -17,7 +19,8 @@ import {
   unlimited,
   withLimits
 } from '../fair-claim.ts'
-import { childCounts, childrenOf, isFinished, type Move, settle, statusOf, withOptions } from '../flow-rules.ts'
+import { cancel, childrenOf, isFinished, type Move, settle, statusOf, withOptions } from '../flow-rules.ts'
+import { searchStep } from '../search-step.ts'
 import { bytesOf, MemoryJobs } from './jobs.ts'
 import { MemorySchedules } from './schedules.ts'
 import type { MemoryTopic, Row } from './topic.ts'
@@ -33,6 +36,7 @@ import {
   type StoredJob,
   sweepJobsMax
 } from '../storage.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage } from '../storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -47,7 +51,7 @@ import type {
 export interface MemoryStorageOptions {
   /**
    * The memory limit for bodies and per-job overhead; 256 MiB by default. Further jobs are rejected with `QUEUE_FULL`.
-   * Kept results take at most a quarter of it.
+   * Kept results take at most a quarter of it. Stack traces take up to a sixteenth in addition.
    */
   readonly bytesMax?: Size | undefined
   /** A clock for tests that control time; the system clock by default. */
@@ -65,6 +69,7 @@ export class MemoryStorage implements JobStorage {
   readonly #clock: Clock
   readonly #jobs: MemoryJobs
   readonly #limited = new Map<string, Limited>()
+  readonly #paused = new Set<string>()
   #schedules: MemorySchedules | undefined
 
   /** @throws RingMQError  INVALID_ARGUMENT */
@@ -79,11 +84,19 @@ export class MemoryStorage implements JobStorage {
   async close (): Promise<void> {}
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
-    this.#checkCapacity(jobs.reduce((sum, job) => sum + bytesOf(job), 0))
-    return jobs.map(job => this.#jobs.holderOf(job) ?? this.#jobs.insert(job).id)
+    return (await this.add(jobs)).map(({ id }) => id)
   }
 
-  async claim (names: readonly string[], count: number, token: string): Promise<StoredJob[]> {
+  async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
+    this.#checkCapacity(jobs.reduce((sum, job) => sum + bytesOf(job), 0))
+    return jobs.map(job => {
+      const known = this.#jobs.holderOf(job)
+      return { id: known ?? this.#jobs.insert(job).id, isNew: known === undefined }
+    })
+  }
+
+  async claim (wanted: readonly string[], count: number, token: string): Promise<StoredJob[]> {
+    const names = wanted.filter(name => !this.#paused.has(name))
     const { topics } = this.#jobs
     if (names.some(name => this.#limited.has(name) || topics.get(name)?.hasLanes === true)) {
       return this.#claimFairly(names.flatMap(name => topics.get(name) ?? []), count, token)
@@ -126,6 +139,9 @@ export class MemoryStorage implements JobStorage {
       const { delayed, reserved } = topic.heaps
       for (; left > 0 && (delayed.first?.rank ?? Infinity) <= now; left--) this.#jobs.release(delayed.first!, due)
       for (; left > 0 && (reserved.first?.rank ?? Infinity) <= now; left--) this.#expire(reserved.first!)
+      for (; left > 0 && (topic.expiries.first?.rank ?? Infinity) <= now; left--) {
+        cancel(this.#jobs, this.#jobs.node(topic.expiries.first!.id))
+      }
     }
     // An expired reservation may have unblocked a job of a topic that was swept before.
     for (const name of names) {
@@ -156,23 +172,47 @@ export class MemoryStorage implements JobStorage {
   }
 
   async putFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): Promise<number> {
+    return (await this.addFlow(jobs, policy)).id
+  }
+
+  async addFlow (jobs: readonly NewFlowJob[], policy: ChildFailurePolicy): Promise<AddedJob> {
     this.#checkCapacity(jobs.reduce((sum, job) => sum + bytesOf(job, true), 0))
     const known = this.#jobs.holderOf(jobs.at(-1)!)
-    if (known !== undefined) return known
-    const firstId = this.#jobs.nextId
-    const counts = childCounts(jobs)
-    const rows = jobs.map((job, index) => {
-      const parent = job.parent === undefined ? 0 : firstId + job.parent
-      return this.#jobs.insert(job, { parent, policy, unfinishedChildren: counts[index]! })
-    })
-    for (const [index, { parent }] of jobs.entries()) {
-      if (parent !== undefined) (rows[parent]!.extras!.children ??= []).push(firstId + index)
-    }
-    return rows.at(-1)!.id
+    return { id: known ?? this.#jobs.insertFlow(jobs, policy), isNew: known === undefined }
   }
 
   async children (id: number): Promise<StoredChild[]> {
     return childrenOf(this.#jobs, this.#jobs.node(id))
+  }
+
+  async cancel (id: number): Promise<Cancellation> {
+    return cancel(this.#jobs, this.#jobs.node(id))
+  }
+
+  async findId (topic: string, uniqueId: string): Promise<number | undefined> {
+    return this.#jobs.holderOf({ topic, uniqueId })
+  }
+
+  async setPaused (topic: string, isPaused: boolean): Promise<void> {
+    if (!isPaused) this.#paused.delete(topic)
+    else if (this.#paused.size < jobBounds.pausedTubesMax) this.#paused.add(topic)
+    else if (!this.#paused.has(topic)) throw tooManyPauses()
+  }
+
+  async isPaused (topic: string): Promise<boolean> {
+    return this.#paused.has(topic)
+  }
+
+  async failed (topic: string, count: number): Promise<SeenJob[]> {
+    return Array.from(
+      this.#jobs.topics.get(topic)?.failed.values().take(count) ?? [],
+      row => this.#seen(row, 'blocked')
+    )
+  }
+
+  async search (topic: string, search: JobSearch): Promise<SearchPage> {
+    const rows = this.#jobs.rowsOf(this.#jobs.topics.get(topic), Number(search.cursor ?? 0))
+    return searchStep(rows.flatMap(row => isFinished(row.state) ? [] : [this.#seen(row, row.state)]), search)
   }
 
   async setLimits (topic: string, limits: StoredLimits): Promise<void> {
@@ -228,8 +268,10 @@ export class MemoryStorage implements JobStorage {
       }
     }))
     for (const [index, taken] of claimFairly(views, count).entries()) {
-      const { limits, tokens } = views[index]!
-      if (tokens < Infinity) this.#limited.set(topics[index]!.name, { limits, tokens: tokens - taken, atMs: nowMs })
+      const { name } = topics[index]!
+      if (taken > 0 && views[index]!.tokens < Infinity) {
+        this.#limited.set(name, charged(this.#limitedOf(name), taken, nowMs))
+      }
     }
     return claimed
   }
@@ -237,7 +279,8 @@ export class MemoryStorage implements JobStorage {
   #reserve (row: Row, token: string): StoredJob {
     row.attempts++
     this.#jobs.reserve(row, token)
-    return stored(row)
+    const { trace = '' } = row.extras ?? {}
+    return trace === '' ? stored(row) : { ...stored(row), trace }
   }
 
   #settle (row: Row, outcome: Outcome): boolean {
@@ -254,7 +297,7 @@ export class MemoryStorage implements JobStorage {
 
   #waitMs (topic: MemoryTopic, now: number): number {
     const { delayed, reserved, ready } = topic.heaps
-    const waitMs = Math.min(delayed.first?.rank ?? Infinity, reserved.first?.rank ?? Infinity) - now
+    const waitMs = Math.min(...[delayed, reserved, topic.expiries].map(({ first }) => first?.rank ?? Infinity)) - now
     const limited = this.#limited.get(topic.name)
     const mayThrottle = limited !== undefined && (ready.count > 0 || topic.hasLanes)
     return mayThrottle ? Math.min(waitMs, nextTokenMs(limited, now)) : waitMs
@@ -266,12 +309,13 @@ export class MemoryStorage implements JobStorage {
 
   #seen (row: Row, state: JobState | 'blocked'): SeenJob {
     const isTimed = state === 'delayed' || state === 'reserved'
-    const { lastError = '', parent = 0 } = row.extras ?? {}
+    const { lastError = '', stack = '', parent = 0 } = row.extras ?? {}
     return {
       ...stored(row),
       ...seenState(state),
       remainingMs: isTimed ? Math.max(0, row.rank - this.#clock.monotonicMs()) : 0,
       ...lastError !== '' && { lastError },
+      ...stack !== '' && { stack },
       ...parent !== 0 && { parent }
     }
   }

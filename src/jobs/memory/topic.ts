@@ -11,6 +11,12 @@ export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {
   unfinishedChildren: number
   buriedDescendants: number
   lastError: string
+  stack: string
+  debounceId: string
+  trace: string
+  readonly keepFailedMs: number
+  /** Set while a job with `keepFailedMs` is buried. Its rank is the time when the job is cancelled. */
+  expiry: HeapItem | undefined
   progress: Buffer | undefined
   isResultDropped: boolean
   /** Whether a schedule has put the job. */
@@ -68,10 +74,15 @@ export class MemoryTopic {
     buried: new Heap()
   }
   readonly byUniqueId = new Map<string, Row>()
+  /** For each debounce id, at most one reserved job and one that waits. */
+  readonly byDebounceId = new Map<string, Row[]>()
+  /** The blocked jobs that have a buried descendant. */
+  readonly failed = new Set<Row>()
+  /** The expiries of the buried jobs. */
+  readonly expiries = new Heap<HeapItem>()
   /** The number of jobs, including finished ones. */
   rowCount = 0
   #blocked = 0
-  #failed = 0
   #keys: Keys | undefined
 
   constructor (name: string) {
@@ -90,7 +101,7 @@ export class MemoryTopic {
       reserved: reserved.count,
       buried: buried.count,
       ...this.#blocked > 0 && { blocked: this.#blocked },
-      ...this.#failed > 0 && { failed: this.#failed }
+      ...this.failed.size > 0 && { failed: this.failed.size }
     }
   }
 
@@ -140,7 +151,9 @@ export class MemoryTopic {
     keys.order.add(lane)
   }
 
-  #place (row: Row, { key, buriedDescendants }: Extras, change: 1 | -1): void {
+  #place (row: Row, { key, buriedDescendants, debounceId, expiry }: Extras, change: 1 | -1): void {
+    if (debounceId !== '') this.#placeDebounced(row, debounceId, change)
+    if (expiry !== undefined) this.expiries[change === 1 ? 'add' : 'remove'](expiry)
     switch (row.state) {
       case 'done':
       case 'failed':
@@ -148,7 +161,7 @@ export class MemoryTopic {
         return
       case 'blocked':
         this.#blocked += change
-        if (buriedDescendants > 0) this.#failed += change
+        if (buriedDescendants > 0) this.failed[change === 1 ? 'add' : 'delete'](row)
         return
       case 'ready':
         if (key !== '') return this.#placeInLane(row, key, change)
@@ -161,6 +174,13 @@ export class MemoryTopic {
     }
     if (change === 1) this.heaps[row.state].add(row)
     else this.heaps[row.state].remove(row)
+  }
+
+  #placeDebounced (row: Row, debounceId: string, change: 1 | -1): void {
+    const before = this.byDebounceId.get(debounceId) ?? []
+    const rows = change === 1 ? [...before, row] : before.filter(other => other !== row)
+    if (rows.length === 0) this.byDebounceId.delete(debounceId)
+    else this.byDebounceId.set(debounceId, rows)
   }
 
   #placeInLane (row: Row, key: string, change: 1 | -1): void {

@@ -8,7 +8,11 @@
  */
 import { bufferOf } from '../../base/buffers.ts'
 import type { Clock } from '../../base/clock.ts'
+import { jobBounds } from '../../base/domain/job-bounds.ts'
+import { searchBounds } from '../../base/domain/job-search.ts'
+import { stacksBytesMax } from '../bounds.ts'
 import { isFinished, type NodeState, withOptions } from '../flow-rules.ts'
+import { searchStep } from '../search-step.ts'
 import { limit, type SQLiteFile, type SQLValue } from './file.ts'
 import {
   expiredText,
@@ -22,6 +26,7 @@ import {
   type StoredJob,
   sweepJobsMax
 } from '../storage.ts'
+import type { JobSearch, SearchPage } from '../storage-control.ts'
 
 export type RowState = NodeState | 'keyed'
 
@@ -33,6 +38,7 @@ interface Row {
   readonly attempts: number
   readonly crashes: number
   readonly ttr_ms: number
+  readonly trace: string | null
   readonly key?: string | null
   readonly keep_ms?: number | null
   readonly parent?: number | null
@@ -44,6 +50,7 @@ interface SeenRow extends Row {
   readonly state: RowState
   readonly rank: number
   readonly last_error: string | null
+  readonly stack: string | null
 }
 
 /** A ready job, with its priority as the rank. */
@@ -53,12 +60,16 @@ export interface Head {
 }
 
 const hasDeadline = "state IN ('delayed', 'reserved')"
+const isUnfinished = "state IN ('delayed', 'ready', 'keyed', 'reserved', 'buried', 'blocked')"
+/** One step of a search passes over at most this many jobs of other topics. */
+const passedJobsMax = 20_000
 const overdue = `SELECT id FROM {jobs} WHERE ${hasDeadline} AND rank <= ? ORDER BY rank ${limit}`
 const reserving = `
   UPDATE {jobs} SET state = 'reserved', rank = ? + ttr_ms, wait_ms = ttr_ms, attempts = attempts + 1, token = ?,
     progress = NULL, crashes = min(crashes, attempts) -- older versions kick a job without resetting its crashes
-  WHERE id = ? RETURNING id, topic, priority, attempts, crashes, ttr_ms`
+  WHERE id = ? RETURNING id, topic, priority, attempts, crashes, ttr_ms, trace`
 const reservingWithOptions = `${reserving}, key, keep_ms, parent, is_run, unique_id`
+const burying = 'UPDATE {jobs} SET debounce_id = NULL, wait_ms = coalesce(? + keep_failed_ms, 0) WHERE id = ?'
 
 export const stateOf = (state: RowState): NodeState => state === 'keyed' ? 'ready' : state
 
@@ -67,8 +78,11 @@ export class SQLiteJobs {
   nowMs = 0
   readonly #file: SQLiteFile
   readonly #clock: Clock
+  /** Each stack trace counts with its largest size, so that an index can tell the total. */
+  readonly #stacksMax: number
 
-  constructor (file: SQLiteFile, clock: Clock) {
+  constructor (file: SQLiteFile, clock: Clock, bytesMax: number) {
+    this.#stacksMax = Math.floor(stacksBytesMax(bytesMax) / jobBounds.stackBytesMax)
     this.#file = file
     this.#clock = clock
   }
@@ -88,11 +102,12 @@ export class SQLiteJobs {
     file.latestMs = now
   }
 
-  insert ({ topic, body, priority, delayMs, ttrMs, uniqueId }: NewJob): number {
+  insert ({ topic, body, priority, delayMs, ttrMs, uniqueId, trace }: NewJob): number {
     const place = delayMs > 0 ? ['delayed', this.nowMs + delayMs] as const : ['ready', priority] as const
     const { lastInsertRowid: id } = this.#file.statement(
-      'INSERT INTO {jobs} (topic, state, rank, priority, ttr_ms, wait_ms, unique_id) VALUES (?, ?, ?, ?, ?, ?, ?)'
-    ).run(topic, ...place, priority, ttrMs, delayMs, uniqueId ?? null)
+      `INSERT INTO {jobs} (topic, state, rank, priority, ttr_ms, wait_ms, unique_id, trace)
+       VALUES (?, ?, ?, ?, ?, ?, ?, ?)`
+    ).run(topic, ...place, priority, ttrMs, delayMs, uniqueId ?? null, trace ?? null)
     this.setBody(Number(id), body)
     return Number(id)
   }
@@ -120,7 +135,8 @@ export class SQLiteJobs {
 
   reserve (id: number, token: string): StoredJob {
     const sql = this.#file.hasFeatures ? reservingWithOptions : reserving
-    return this.#stored(this.#file.get<Row>(sql, this.nowMs, token, id)!)
+    const row = this.#file.get<Row>(sql, this.nowMs, token, id)!
+    return row.trace === null ? this.#stored(row) : { ...this.#stored(row), trace: row.trace }
   }
 
   /** Ends a reservation, or moves an unreserved job, without regard to results, flows and keys. */
@@ -149,7 +165,16 @@ export class SQLiteJobs {
         crashes = CASE state WHEN 'buried' THEN 0 ELSE crashes END,
         last_error = coalesce(?, last_error), progress = NULL
       WHERE id = ? AND ${condition}`
-    return this.#file.run(sql, ...ranks, priority, delayMs, Number(refunds), error, id, ...values) === 1
+    if (this.#file.run(sql, ...ranks, priority, delayMs, Number(refunds), error, id, ...values) === 0) return false
+    if (error !== null) this.#setStack(id, outcome.stack ?? null)
+    if (outcome.to === 'buried') this.#file.run(burying, this.nowMs, id)
+    return true
+  }
+
+  #setStack (id: number, stack: string | null): void {
+    const sql = 'SELECT count(*) AS others FROM {jobs} WHERE stack IS NOT NULL AND id <> ?'
+    const fits = stack !== null && this.#file.get<{ others: number }>(sql, id)!.others < this.#stacksMax
+    this.#file.run('UPDATE {jobs} SET stack = ? WHERE id = ?', fits ? stack : null, id)
   }
 
   extend (id: number, token: string, progress: Buffer | undefined): boolean {
@@ -167,7 +192,7 @@ export class SQLiteJobs {
   sweep (): number {
     const sql = `
       UPDATE {jobs} SET state = 'ready', rank = priority, token = NULL, crashes = crashes + (state = 'reserved'),
-        last_error = iif(state = 'reserved', ?, last_error)
+        last_error = iif(state = 'reserved', ?, last_error), stack = iif(state = 'reserved', NULL, stack)
       WHERE id IN (${overdue}) ${this.#file.hasFeatures ? "AND state = 'delayed' AND key IS NULL" : ''}`
     return this.#file.run(sql, expiredText, this.nowMs, sweepJobsMax)
   }
@@ -198,6 +223,24 @@ export class SQLiteJobs {
     return rows.sort((a, b) => a.rank - b.rank || a.id - b.id).slice(0, count).map(row => this.#seen(row))
   }
 
+  failed (topic: string, count: number): SeenJob[] {
+    const sql = `SELECT * FROM {jobs} WHERE topic = ? AND state = 'blocked' AND buried_descendants > 0 ${limit}`
+    return this.#file.hasFeatures ? this.#file.all<SeenRow>(sql, topic, count).map(row => this.#seen(row)) : []
+  }
+
+  /** It goes by id, because a job that changes its state would escape any other order. */
+  search (topic: string, search: JobSearch): SearchPage {
+    const afterId = Number(search.cursor ?? 0)
+    const last = this.#file.get<Head>(
+      `SELECT id FROM {jobs} WHERE id > ? ORDER BY id LIMIT 1 OFFSET ${passedJobsMax}`,
+      afterId
+    )
+    const sql = `
+      SELECT * FROM {jobs} NOT INDEXED WHERE id > ? AND id <= ? AND topic = ? AND ${isUnfinished} ORDER BY id ${limit}`
+    const rows = this.#file.all<SeenRow>(sql, afterId, last?.id ?? Infinity, topic, searchBounds.stepJobsMax)
+    return { ...last && { cursor: String(last.id) }, ...searchStep(rows.values().map(row => this.#seen(row)), search) }
+  }
+
   counts (topic: string | undefined): Map<string, JobCounts> {
     const [where, ...values] = topic === undefined ? ['TRUE'] : ['topic = ?', topic]
     const count = (rows: string, name = 'state'): Array<{ topic: string, name: RowState, count: number }> =>
@@ -205,7 +248,7 @@ export class SQLiteJobs {
         `SELECT topic, ${name} AS name, count(*) AS count FROM {jobs} WHERE ${where} AND ${rows} GROUP BY topic, state`,
         ...values
       )
-    const groups = count("state IN ('delayed', 'ready', 'keyed', 'reserved', 'buried', 'blocked')")
+    const groups = count(isUnfinished)
     if (groups.some(({ name }) => name === 'blocked')) {
       groups.push(...count("state = 'blocked' AND buried_descendants > 0", "'failed'"))
     }
@@ -227,13 +270,14 @@ export class SQLiteJobs {
   }
 
   #seen (row: SeenRow): SeenJob {
-    const { last_error: lastError, parent = null } = row
+    const { last_error: lastError, stack, parent = null } = row
     const isTimed = row.state === 'delayed' || row.state === 'reserved'
     return {
       ...this.#stored(row),
       ...seenState(stateOf(row.state) as JobState | 'blocked'),
       remainingMs: isTimed ? Math.max(0, row.rank - this.nowMs) : 0,
       ...lastError !== null && { lastError },
+      ...stack !== null && { stack },
       ...parent !== null && { parent }
     }
   }

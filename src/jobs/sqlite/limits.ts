@@ -1,6 +1,8 @@
 /** The keys and limits in a SQLite file. `ringmq_lanes` has a row for each key that has ready jobs. */
+import type { RecentStarts } from '../../base/rate-window.ts'
 import { limitedTopicsMax } from '../bounds.ts'
 import {
+  charged,
   claimFairly,
   type FairTopic,
   hasLimits,
@@ -28,13 +30,23 @@ export class SQLiteLimits {
 
   of (topic: string): Limited {
     if (!this.#file.hasFeatures) return unlimited
-    const sql = 'SELECT limits, tokens, at_ms AS atMs FROM ringmq_limits WHERE topic = ?'
-    const row = this.#file.get<{ limits: string, tokens: number, atMs: number }>(sql, topic)
-    return row === undefined ? unlimited : { ...row, limits: JSON.parse(row.limits) as StoredLimits }
+    const sql = `
+      SELECT limits, tokens, at_ms AS atMs, starts
+      FROM ringmq_limits LEFT JOIN ringmq_windows USING (topic, limits) WHERE topic = ?`
+    const row = this.#file.get<{ limits: string, tokens: number, atMs: number, starts: string | null }>(sql, topic)
+    if (row === undefined) return unlimited
+    const { tokens, atMs } = row
+    const limits = JSON.parse(row.limits) as StoredLimits
+    if (row.starts === null) return { limits, tokens, atMs }
+    const starts = JSON.parse(row.starts) as RecentStarts
+    // If the clock was set back, `atMs` has followed it.
+    for (const start of starts) start[0] = Math.min(start[0], atMs)
+    return { limits: { ...limits, isStrict: true }, tokens, atMs, starts }
   }
 
   set (topic: string, limits: StoredLimits): void {
     const before = this.of(topic)
+    if (limits.isStrict !== true) this.#file.run('DELETE FROM ringmq_windows WHERE topic = ?', topic)
     if (!hasLimits(limits)) {
       if (before !== unlimited) this.#file.run('DELETE FROM ringmq_limits WHERE topic = ?', topic)
       return
@@ -53,9 +65,10 @@ export class SQLiteLimits {
   claim (topics: readonly string[], count: number, token: string): StoredJob[] {
     const { nowMs } = this.#jobs
     const claimed: StoredJob[] = []
-    const views = topics.map((topic): FairTopic => {
+    const views = topics.map((topic): FairTopic & { readonly limited: Limited } => {
       const limited = this.of(topic)
       return {
+        limited,
         limits: limited.limits,
         tokens: tokensAt(limited, nowMs),
         reserved: this.#reservedByKey(topic),
@@ -68,8 +81,8 @@ export class SQLiteLimits {
       }
     })
     for (const [index, taken] of claimFairly(views, count).entries()) {
-      const { limits, tokens } = views[index]!
-      if (taken > 0 && tokens < Infinity) this.#store(topics[index]!, { limits, tokens: tokens - taken, atMs: nowMs })
+      const { limited, tokens } = views[index]!
+      if (taken > 0 && tokens < Infinity) this.#store(topics[index]!, charged(limited, taken, nowMs))
     }
     return claimed
   }
@@ -133,7 +146,10 @@ export class SQLiteLimits {
     return new Map(this.#file.all<{ key: string, count: number }>(sql, topic).map(({ key, count }) => [key, count]))
   }
 
-  #store (topic: string, { limits, tokens, atMs }: Limited): void {
-    this.#file.run('REPLACE INTO ringmq_limits VALUES (?, ?, ?, ?)', topic, JSON.stringify(limits), tokens, atMs)
+  #store (topic: string, { limits, tokens, atMs, starts }: Limited): void {
+    const text = JSON.stringify({ ...limits, isStrict: undefined })
+    this.#file.run('REPLACE INTO ringmq_limits VALUES (?, ?, ?, ?)', topic, text, tokens, atMs)
+    if (starts === undefined) return
+    this.#file.run('REPLACE INTO ringmq_windows VALUES (?, ?, ?)', topic, text, JSON.stringify(starts))
   }
 }

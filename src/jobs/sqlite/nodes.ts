@@ -4,6 +4,7 @@ import {
   admitResult,
   childCounts,
   type Counter,
+  debounce,
   type Ending,
   finishedJobBytes,
   type JobNode,
@@ -35,7 +36,7 @@ interface Relatives {
 }
 
 const plainColumns = `id, topic, iif(state = 'keyed', 'ready', state) AS state, rank, wait_ms AS waitMs, attempts,
-  token, coalesce(last_error, '') AS lastError`
+  token, coalesce(last_error, '') AS lastError, coalesce(debounce_id, '') AS debounceId`
 const plainNode = `
   SELECT ${plainColumns}, '' AS key, 0 AS keepMs, 0 AS parent, '' AS policy, 0 AS unfinishedChildren,
     0 AS buriedDescendants, 0 AS isResultDropped
@@ -61,7 +62,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   }
 
   /** Returns the id of the job that has this job's unique id. */
-  holderOf ({ topic, uniqueId }: NewJob): number | undefined {
+  holderOf ({ topic, uniqueId }: Pick<NewJob, 'topic' | 'uniqueId'>): number | undefined {
     if (uniqueId === undefined) return undefined
     const id = this.#file.get<Head>('SELECT id FROM {jobs} WHERE topic = ? AND unique_id = ?', topic, uniqueId)?.id
     if (id === undefined || !this.#file.hasFeatures || this.node(id) !== undefined) return id
@@ -70,17 +71,36 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
   }
 
   insert (job: NewJob, relatives?: Relatives): number {
-    if (job.key === undefined && job.keepMs === undefined && relatives === undefined) return this.#jobs.insert(job)
+    if ((job.key ?? job.keepMs ?? job.keepFailedMs ?? job.debounceId ?? relatives) === undefined) {
+      return this.#jobs.insert(job)
+    }
     this.#file.requireFeatures()
     const { topic, priority, delayMs, ttrMs, uniqueId = null, key = null, keepMs = null } = job
     const { id = null, parent = null, policy = null, children = 0 } = relatives ?? {}
-    const state = children > 0 ? 'blocked' : delayMs > 0 ? 'delayed' : key === null ? 'ready' : 'keyed'
-    const rank = children > 0 || delayMs > 0 ? this.#jobs.nowMs + delayMs : priority
+    const isBlocked = debounce(this, job) || children > 0
+    const control = [job.debounceId ?? null, job.keepFailedMs ?? null, job.trace ?? null]
+    const state = isBlocked ? 'blocked' : delayMs > 0 ? 'delayed' : key === null ? 'ready' : 'keyed'
+    const rank = isBlocked || delayMs > 0 ? this.#jobs.nowMs + delayMs : priority
     const { lastInsertRowid } = this.#file.statement(`
       INSERT INTO {jobs} (id, topic, state, rank, priority, ttr_ms, wait_ms, unique_id, key, keep_ms, parent, policy,
-        unfinished_children, buried_descendants)
-      VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0)
-    `).run(id, topic, state, rank, priority, ttrMs, delayMs, uniqueId, key, keepMs, parent, policy, children)
+        unfinished_children, buried_descendants, debounce_id, keep_failed_ms, trace)
+      VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, 0, ?, ?, ?)
+    `).run(
+      id,
+      topic,
+      state,
+      rank,
+      priority,
+      ttrMs,
+      delayMs,
+      uniqueId,
+      key,
+      keepMs,
+      parent,
+      policy,
+      children,
+      ...control
+    )
     this.#jobs.setBody(Number(lastInsertRowid), job.body)
     if (state === 'keyed') this.#limits.updateLane(topic, key!)
     return Number(lastInsertRowid)
@@ -121,6 +141,13 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     return this.#file.all<Head>('SELECT id FROM {jobs} WHERE parent = ? ORDER BY id', id).map(({ id }) => id)
   }
 
+  debounced ({ topic, debounceId }: Pick<JobNode, 'topic' | 'debounceId'>): SQLiteNode[] {
+    const sql = `
+      SELECT id FROM {jobs} INDEXED BY ringmq_jobs_debounced
+      WHERE state IN ('delayed', 'ready', 'keyed', 'reserved', 'blocked') AND topic = ? AND debounce_id = ?`
+    return this.#file.all<Head>(sql, topic, debounceId).map(({ id }) => this.node(id)!)
+  }
+
   content ({ id, state, rank, isResultDropped }: SQLiteNode): Partial<StoredStatus> {
     if (state === 'reserved') {
       const { progress } = this.#file.get<{ progress: Uint8Array | null }>(
@@ -150,6 +177,7 @@ export class SQLiteNodes implements JobNodes<SQLiteNode> {
     const error = outcome.to === 'deleted' ? null : outcome.error ?? null
     const sql = `
       UPDATE {jobs} SET state = ?, rank = ?, wait_ms = ?, token = NULL, progress = NULL, is_result_dropped = ?,
+        debounce_id = NULL, trace = NULL, stack = NULL,
         last_error = coalesce(?, last_error)${ending === 'cancelled' ? ', unique_id = NULL' : ''}
       WHERE id = ?`
     this.#file.run(sql, ending, this.#jobs.nowMs + job.keepMs, job.keepMs, Number(isDropped), error, job.id)

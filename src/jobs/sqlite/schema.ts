@@ -92,7 +92,20 @@ const additions = ({ jobs }: Tables): Record<string, string> => ({
   `,
   crashes: `ALTER TABLE ${jobs} ADD COLUMN crashes INTEGER NOT NULL DEFAULT 0`,
   last_error: `ALTER TABLE ${jobs} ADD COLUMN last_error TEXT`,
-  progress: `ALTER TABLE ${jobs} ADD COLUMN progress BLOB`
+  progress: `ALTER TABLE ${jobs} ADD COLUMN progress BLOB`,
+  debounce_id: `
+    ALTER TABLE ${jobs} ADD COLUMN debounce_id TEXT;
+    ALTER TABLE ${jobs} ADD COLUMN keep_failed_ms INTEGER;
+    ALTER TABLE ${jobs} ADD COLUMN trace TEXT;
+    ALTER TABLE ${jobs} ADD COLUMN stack TEXT;
+    CREATE INDEX ringmq_jobs_debounced ON ${jobs} (state, topic, debounce_id) WHERE debounce_id IS NOT NULL;
+    CREATE INDEX ringmq_jobs_with_stack ON ${jobs} (id) WHERE stack IS NOT NULL;
+    -- For such a job, wait_ms is the time when it is cancelled. Each burial by an older version resets that to 0.
+    CREATE INDEX ringmq_jobs_buried_until ON ${jobs} (wait_ms) WHERE state = 'buried' AND keep_failed_ms IS NOT NULL;
+    CREATE TABLE ringmq_paused (topic TEXT PRIMARY KEY) STRICT;
+    -- A rate is strict while ringmq_limits has the same limits. Older versions read and replace only those.
+    CREATE TABLE ringmq_windows (topic TEXT PRIMARY KEY, limits TEXT NOT NULL, starts TEXT NOT NULL) STRICT;
+  `
 })
 
 const refusal = "SELECT RAISE(ABORT, 'this file uses features of a newer version of ringmq: upgrade this program')"

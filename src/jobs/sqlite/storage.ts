@@ -8,7 +8,8 @@ import type { Duration, Size } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { checkedBytes, checkedTimeout, checkOptions } from '../arguments.ts'
 import { expiredOutcome } from '../fair-claim.ts'
-import { childrenOf, isFinished, settle, statusOf } from '../flow-rules.ts'
+import { cancel, childrenOf, isFinished, settle, statusOf } from '../flow-rules.ts'
+import { SQLiteControl } from './control.ts'
 import { SQLiteFile } from './file.ts'
 import { SQLiteJobs } from './jobs.ts'
 import { SQLiteLimits } from './limits.ts'
@@ -25,6 +26,7 @@ import {
   type StoredJob,
   sweepJobsMax
 } from '../storage.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage } from '../storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -68,6 +70,7 @@ export class SQLiteStorage implements JobStorage {
   readonly #jobs: SQLiteJobs
   readonly #limits: SQLiteLimits
   readonly #nodes: SQLiteNodes
+  readonly #control: SQLiteControl
   readonly #schedules: SQLiteSchedules
 
   /** @throws RingMQError  INVALID_ARGUMENT */
@@ -80,9 +83,10 @@ export class SQLiteStorage implements JobStorage {
     if (warning !== undefined) process.emitWarning(warning, 'RingMQWarning')
     this.#bytesMax = checkedBytes(bytesMax)
     this.#file = new SQLiteFile(expandHome(path), flush, checkedTimeout(options.timeout))
-    this.#jobs = new SQLiteJobs(this.#file, clock)
+    this.#jobs = new SQLiteJobs(this.#file, clock, this.#bytesMax)
     this.#limits = new SQLiteLimits(this.#file, this.#jobs)
     this.#nodes = new SQLiteNodes(this.#file, this.#jobs, this.#limits, this.#bytesMax)
+    this.#control = new SQLiteControl(this.#file, this.#jobs, this.#nodes)
     this.#schedules = new SQLiteSchedules(this.#file, this.#jobs, this.#nodes)
   }
 
@@ -95,18 +99,26 @@ export class SQLiteStorage implements JobStorage {
   }
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
+    return (await this.add(jobs)).map(({ id }) => id)
+  }
+
+  async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
     return await this.#transact(() => {
       this.#checkCapacity()
-      return jobs.map(job => this.#nodes.holderOf(job) ?? this.#nodes.insert(job))
+      return jobs.map(job => {
+        const known = this.#nodes.holderOf(job)
+        return { id: known ?? this.#nodes.insert(job), isNew: known === undefined }
+      })
     })
   }
 
-  async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
-    return await this.#transact(() =>
-      this.#file.hasFeatures && topics.some(topic => this.#limits.applyTo(topic))
+  async claim (wanted: readonly string[], count: number, token: string): Promise<StoredJob[]> {
+    return await this.#transact(() => {
+      const topics = wanted.filter(topic => !this.#control.isPaused(topic))
+      return this.#file.hasFeatures && topics.some(topic => this.#limits.applyTo(topic))
         ? this.#limits.claim(topics, count, token)
         : this.#jobs.claim(topics, count, token)
-    )
+    })
   }
 
   async finish (job: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
@@ -115,11 +127,13 @@ export class SQLiteStorage implements JobStorage {
         this.#file.hasFeatures ? this.#nodes.settle(job.id, token, outcome) : this.#jobs.finish(job.id, token, outcome)
       )
     } catch (error) {
-      if ((error as RingMQError).code !== 'QUEUE_FULL' || outcome.to !== 'deleted' || !outcome.result?.length) {
-        throw error
+      if ((error as RingMQError).code !== 'QUEUE_FULL') throw error
+      // The disk has no space for the result or the stack trace, but the job must not run again for that.
+      if (outcome.to === 'deleted' && outcome.result?.length) {
+        return await this.finish(job, token, { to: 'deleted', isResultDropped: true })
       }
-      // The disk has no space for the result, but the job must not run again for that.
-      return await this.finish(job, token, { to: 'deleted', isResultDropped: true })
+      if (outcome.to === 'deleted' || outcome.stack === undefined) throw error
+      return await this.finish(job, token, { ...outcome, stack: undefined })
     }
   }
 
@@ -133,7 +147,9 @@ export class SQLiteStorage implements JobStorage {
       const count = this.#jobs.sweep()
       if (!this.#file.hasFeatures) return this.#jobs.nextDeadlineMs()
       for (const id of this.#jobs.overdue(sweepJobsMax - count)) this.#passDeadline(id)
+      this.#control.unblockSuccessors()
       return Math.min(
+        this.#control.expireBuried(),
         this.#nodes.removeExpired() ? 0 : Infinity,
         this.#schedules.tick(() => this.#hasCapacity()),
         this.#limits.nextTokenMs(topics),
@@ -159,14 +175,43 @@ export class SQLiteStorage implements JobStorage {
   }
 
   async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
+    return (await this.addFlow(jobs, onChildFailure)).id
+  }
+
+  async addFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
     return await this.#transact(() => {
       this.#checkCapacity()
-      return this.#nodes.holderOf(jobs.at(-1)!) ?? this.#nodes.insertFlow(jobs, onChildFailure)
+      const known = this.#nodes.holderOf(jobs.at(-1)!)
+      return { id: known ?? this.#nodes.insertFlow(jobs, onChildFailure), isNew: known === undefined }
     })
   }
 
   async children (id: number): Promise<StoredChild[]> {
     return await this.#transact(() => childrenOf(this.#nodes, this.#nodes.node(id)))
+  }
+
+  async cancel (id: number): Promise<Cancellation> {
+    return await this.#transact(() => cancel(this.#nodes, this.#nodes.node(id)))
+  }
+
+  async findId (topic: string, uniqueId: string): Promise<number | undefined> {
+    return await this.#transact(() => this.#nodes.holderOf({ topic, uniqueId }))
+  }
+
+  async setPaused (topic: string, isPaused: boolean): Promise<void> {
+    await this.#transact(() => this.#control.setPaused(topic, isPaused))
+  }
+
+  async isPaused (topic: string): Promise<boolean> {
+    return await this.#transact(() => this.#control.isPaused(topic))
+  }
+
+  async failed (topic: string, count: number): Promise<SeenJob[]> {
+    return await this.#transact(() => this.#jobs.failed(topic, count))
+  }
+
+  async search (topic: string, search: JobSearch): Promise<SearchPage> {
+    return await this.#transact(() => this.#jobs.search(topic, search))
   }
 
   async setLimits (topic: string, limits: StoredLimits): Promise<void> {

@@ -2,13 +2,14 @@
 import type { Test } from 'tap'
 import { JobQueue } from '../../../src/jobs/job-queue.ts'
 import type { JobStorage } from '../../../src/jobs/storage.ts'
+import { control } from './control.ts'
 import { flows } from './flows.ts'
 import type { Check, FeatureSubject, FullStorage } from './kit.ts'
 import { limits } from './limits.ts'
 import { results } from './results.ts'
 import { schedules } from './schedules.ts'
 
-const suites = { results, flows, limits, schedules }
+const suites = { results, flows, limits, schedules, control }
 export type Feature = keyof typeof suites
 export const allFeatures = Object.keys(suites) as readonly Feature[]
 
@@ -19,6 +20,14 @@ const uses: Readonly<Record<Feature, ReadonlyArray<(queue: JobQueue) => Promise<
     queue => queue.putBatch([job, { ...job, keep: '1h' }]),
     queue => queue.status(1),
     queue => queue.waitFor(1)
+  ],
+  control: [
+    queue => queue.add('a', ''),
+    queue => queue.put('a', '', { debounceId: 'd' }),
+    queue => queue.put('a', '', { keepFailed: '1h' }),
+    queue => queue.cancel(1),
+    queue => queue.pause('a'),
+    queue => queue.search('a', 'text')
   ],
   flows: [queue => queue.putFlow({ ...job, children: [job] }), queue => queue.children(1)],
   limits: [

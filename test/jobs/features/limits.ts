@@ -83,6 +83,20 @@ export function limits (check: Check): void {
     t.equal((await take(storage, 'a', 9)).length, 3)
   })
 
+  check('a strict rate admits no more in any period, however long that is', async (t, storage, subject) => {
+    const limits = { rate: 4, perMs: 4 * 3_600_000, burst: 4, isStrict: true }
+    await storage.setLimits('a', limits)
+    await storage.put(jobsOf('-', 20, { ttrMs: 86_400_000 }))
+    t.equal((await take(storage, 'a', 1)).length, 1)
+    await subject.advance(3 * 3_600_000)
+    await storage.setLimits('a', limits)
+    t.strictSame(await storage.limits('a'), limits)
+    t.equal((await take(await subject.connect(), 'a', 9)).length, 3)
+    t.ok(storage.canWait || await storage.sweep(['a']) <= 3_600_000, 'the sweep says when')
+    await subject.advance(2 * 3_600_000)
+    t.equal((await take(storage, 'a', 9)).length, 1)
+  })
+
   check(
     'a job that loses its worker too often is buried, and postponing does not count',
     async (t, storage, subject) => {
