@@ -1,6 +1,7 @@
 /**
  * The columns that only some rows have, from feature level 13 on. The values 0 and '' mean that a row lacks the column.
- * Entries and rows files identify a column by its tag, so a tag must never be reused. Tags range from 1 to 31.
+ * Entries and rows files identify a column by its tag, so a tag must never be reused. Tags range from 1 to 52,
+ * and those above 31 need feature level 14.
  */
 const numberTags = {
   /** The delay of a held message, which counts from its release. */
@@ -33,7 +34,11 @@ const numberTags = {
   /** 1 for a job that a schedule has put. Its idempotency key names the tick. */
   isRun: 21,
   /** Where a compressed body lies in its pack, see packs.ts. */
-  pack: 26
+  pack: 26,
+  /** How long a job may stay buried. */
+  keepFailedMs: 32,
+  /** 1 if a tube's rate is a sliding window. */
+  isStrict: 33
 } as const
 
 const textTags = {
@@ -45,7 +50,16 @@ const textTags = {
   rule: 29,
   /** The fairness key, by which a tube shares its workers. */
   key: 30,
-  lastError: 31
+  lastError: 31,
+  /** The stack trace of the last error. */
+  stack: 34,
+  /** The trace context of a job's producer. */
+  trace: 35,
+  debounceId: 36,
+  /** How much of its rate a tube has used, see actors/jobs/limiter.ts. */
+  usage: 37,
+  /** The sender, tube and debounce id of a put, see actors/jobs/receipts.ts. */
+  mark: 38
 } as const
 
 export type NumberColumn = keyof typeof numberTags

@@ -20,7 +20,10 @@ interface Column {
   readonly texts: InternedTexts | undefined
 }
 
-const lowestTag = (tags: number): number => 31 - Math.clz32(tags & -tags)
+/** A set of tags is the sum of their bits, because bitwise operators see only the first 32. */
+const bits = Array.from({ length: 53 }, (_, tag) => 2 ** tag)
+const lowestBit = (word: number): number => 31 - Math.clz32(word & -word)
+const lowestTag = (tags: number): number => (tags | 0) === 0 ? 32 + lowestBit(tags / 2 ** 32) : lowestBit(tags | 0)
 
 export class OptionalTable {
   /** For each row, one bit for the tag of each column that it has. */
@@ -48,6 +51,11 @@ export class OptionalTable {
     return this.#columns[columnTags[name]]?.texts!.bytes ?? 0
   }
 
+  /** The approximate memory of a column's texts, including the objects that hold them. */
+  textMemory (name: TextColumn): number {
+    return this.textBytes(name) + 128 * this.textCount(name)
+  }
+
   /** Returns undefined if the row has no optional column. */
   of (row: number): OptionalColumns | undefined {
     if (!this.has(row)) return undefined
@@ -58,7 +66,7 @@ export class OptionalTable {
 
   /** Visits the columns that the row has. */
   forEach (row: number, visit: (tag: number, value: number | string) => void): void {
-    for (let tags = this.#tags.get(row); tags !== 0; tags &= tags - 1) {
+    for (let tags = this.#tags.get(row); tags !== 0; tags -= bits[lowestTag(tags)]!) {
       const { values, texts } = this.#columns[lowestTag(tags)]!
       visit(lowestTag(tags), texts?.text(values.get(row)) ?? values.get(row))
     }
@@ -78,14 +86,15 @@ export class OptionalTable {
       texts: isTextTag(tag) ? new InternedTexts() : undefined
     }
     const number = texts?.add(value as string) ?? value as number
-    texts?.remove(values.get(row))
+    const before = values.get(row)
+    texts?.remove(before)
     values.set(row, number)
-    const tags = this.#tags.get(row)
-    this.#tags.set(row, number === 0 ? tags & ~(1 << tag) : tags | 1 << tag)
+    if ((before === 0) === (number === 0)) return
+    this.#tags.set(row, this.#tags.get(row) + (number === 0 ? -bits[tag]! : bits[tag]!))
   }
 
   remove (row: number): void {
-    for (let tags = this.#tags.get(row); tags !== 0; tags &= tags - 1) {
+    for (let tags = this.#tags.get(row); tags !== 0; tags -= bits[lowestTag(tags)]!) {
       const tag = lowestTag(tags)
       this.set(row, tag, isTextTag(tag) ? '' : 0)
     }

@@ -40,7 +40,9 @@ export const RowState = {
   /** A job that has ended, with its result as the body. It expires at its due time. */
   done: 12,
   /** The limits of a tube. */
-  limits: 13
+  limits: 13,
+  /** The trace of a call that its client may repeat, with the response as the body. It expires at its due time. */
+  receipt: 14
 } as const
 export type RowState = typeof RowState[keyof typeof RowState]
 

@@ -54,6 +54,7 @@ import { halfState } from './apis/half-state.ts'
 import { heartbeat } from './apis/heartbeat.ts'
 import { incrementalAlterConfigs } from './apis/incremental-alter-configs.ts'
 import { initProducerId } from './apis/init-producer-id.ts'
+import { jobCancel } from './apis/job-cancel.ts'
 import { jobChildren } from './apis/job-children.ts'
 import { jobFind } from './apis/job-find.ts'
 import { jobFinish } from './apis/job-finish.ts'
@@ -173,6 +174,7 @@ export const apis = {
   jobWait,
   jobLimits,
   jobChildren,
+  jobCancel,
   orderedRelease,
   admitBroker,
   describeHistory,

@@ -99,6 +99,23 @@ export const apiCases: readonly ApiCase[] = [
   api('jobFind', ({ id }) => ({ id }), { needs: 'Describe', allowed: withoutBody, denied: noJobs }),
   api('jobFind', ({ tube }) => ({ tube, withBody: true }), { needs: 'Read', allowed: withBody, denied: topicDenied }),
   api('jobFind', ({ tube }) => ({ tube }), { needs: 'Describe', allowed: withoutBody, denied: topicDenied }),
+  api('jobFind', ({ tube }) => ({ tube, withBody: true, search: { text: 'SEC', inAnyState: true, cursor: '' } }), {
+    needs: 'Read',
+    allowed: withBody,
+    denied: topicDenied
+  }),
+  api('jobFind', ({ tube }) => ({ tube, search: { text: 'SEC', inAnyState: true, cursor: '' } }), {
+    needs: 'Describe',
+    allowed: /^INVALID_REQUEST .*"jobs":\[\]/,
+    denied: topicDenied
+  }),
+  api('jobFind', ({ tube }) => ({ tube, ownId: 'none' }), { needs: 'Describe', allowed: noJobs, denied: topicDenied }),
+  api('jobCancel', ({ id }) => ({ id }), {
+    needs: 'Delete',
+    job: 'reserved',
+    allowed: /^NONE .*"found":1/,
+    denied: /^NONE .*"found":0,"tube":""|^TOPIC_AUTHORIZATION_FAILED .*needs Delete on :tube:TUBE/
+  }),
   api('jobTubes', () => ({}), { needs: 'Describe', allowed: /"name":"TUBE"/, denied: /^NONE (?!.*TUBE).*"omitted":0/ }),
   api('jobTubes', ({ tube }) => ({ tube }), { needs: 'Describe', allowed: /"name":"TUBE"/, denied: topicDenied }),
   api('jobTubes', ({ tube }) => ({ tube, kick: 1 }), {

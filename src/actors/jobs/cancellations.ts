@@ -1,6 +1,6 @@
 /**
- * Spreads a cancellation through its flow, one entry for each job. The cancelled rows stay until their neighbours have
- * finished, so a new leader finds the same doomed jobs and continues.
+ * Spreads a deletion through its flow, one entry for each job. The cancelled rows stay until their neighbours have
+ * finished, so a new leader finds the same doomed jobs and continues. It also cancels the jobs that debounce replaces.
  */
 import { RowState } from '../../pending/rows.ts'
 import type { JobChanges } from './job-changes.ts'
@@ -23,7 +23,7 @@ export class Cancellations {
 
   /** Whether {@link processDue} has work to do. */
   get isDue (): boolean {
-    return this.#doomed.size > 0
+    return this.#doomed.size > 0 || this.#options.debounces().toCancel.size > 0
   }
 
   /** Called when an unreserved, unfinished job was placed. A reserved job is left to its worker. */
@@ -34,15 +34,21 @@ export class Cancellations {
 
   processDue (): void {
     if (!this.isDue) return
+    // These cannot wait for a later turn, or a successor could finish first. The puts in flight bound their number.
+    this.#cancel(this.#options.debounces().toCancel, Infinity)
+    this.#cancel(this.#doomed, cancelsPerTurn)
+  }
+
+  #cancel (ids: Set<number>, limit: number): void {
     const { busy, changes } = this.#options
     const rows = this.#options.rows()
-    let left = cancelsPerTurn
-    for (const id of this.#doomed) {
+    let left = limit
+    for (const id of ids) {
       if (left-- === 0) return
-      this.#doomed.delete(id)
+      ids.delete(id)
       const row = rows.find(id)
       if (rows.state(row) !== RowState.job && rows.state(row) !== RowState.buried) continue
-      if (busy.has(row)) busy.wait(row, () => this.#doomed.add(id))
+      if (busy.has(row)) busy.wait(row, () => ids.add(id))
       else changes.cancel(row)
     }
   }

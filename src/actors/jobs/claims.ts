@@ -21,6 +21,7 @@ import { jobBytes } from './job-bodies.ts'
 import { allTubesMax } from './job-limits.ts'
 import type { JobParts } from './job-parts.ts'
 import { keepsResult } from './job-rows.ts'
+import type { Limiter } from './limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from './messages.ts'
 import type { Tube, Tubes } from './tubes.ts'
 import { OpenRequests } from './open-requests.ts'
@@ -76,6 +77,8 @@ export interface RateDue extends Message {
 
 export interface ClaimsOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
+  /** Writes how much of a rate is used. Returns -1, or a busy row that prevents it. */
+  readonly recordUsage: (limiter: Limiter) => number
 }
 
 export class Claims {
@@ -385,7 +388,10 @@ export class Claims {
   }
 
   #reserve (claim: Claim, row: number, body: Uint8Array, out: Outbox): void {
-    const { entries, store } = this.#options
+    const { entries, store, tubes, busy, recordUsage } = this.#options
+    const limiter = tubes().limiterOf(row)
+    const busyRow = limiter === undefined ? -1 : recordUsage(limiter)
+    if (busyRow !== -1) return busy.wait(busyRow, () => this.#reserve(claim, row, body, out))
     const { token } = claim.request
     const attempts = store().rows.jobs!.attempts(row) + 1
     entries.change(row, { state: RowState.reserved, token, attempts }, () => {
@@ -411,7 +417,12 @@ export class Claims {
 
   #settle (claim: Claim, out: Outbox): void {
     const { confirm, reservations, deadlineOf, busy } = this.#options
-    const { request, jobs } = claim
+    const { request } = claim
+    // A job may have been cancelled while the claim waited for its other jobs.
+    const held = reservations.with(request.token)
+    const jobs = held.length < claim.jobs.length
+      ? claim.jobs.filter(job => held.some(({ id }) => id === job.id))
+      : claim.jobs
     if (claim.timer !== undefined) out.cancel(claim.timer)
     this.#forget(claim)
     // The client may have lost its right while the claim waited.
@@ -465,6 +476,8 @@ export function describe (row: number, { rows }: PendingStore): Omit<ClaimedJob,
   }
   if (!rows.optional.has(row)) return job
   const key = rows.optional.text(row, 'key')
+  const trace = rows.optional.text(row, 'trace')
   const run = rows.optional.number(row, 'isRun') === 1 && { runKey: jobs.idempotencyKey(row) }
+  if (trace !== '') Object.assign(job, { trace })
   return Object.assign(job, key !== '' && { key }, keepsResult(rows, row) && { keepsResult: true }, run)
 }

@@ -6,7 +6,17 @@ import type { ActorId } from '../../base/domain/ids.ts'
 import type { MessageCodec } from '../../runtime/codec.ts'
 import { Fields, textBytes } from '../../runtime/fields.ts'
 import { hasOptions } from '../../base/domain/job-options.ts'
-import type { ClaimJobs, FinishJob, JobCaller, JobDone, JobsClaimed, JobsPut, NewJob, PutJobs } from './messages.ts'
+import type {
+  ClaimJobs,
+  FinishJob,
+  JobCaller,
+  JobDone,
+  JobsClaimed,
+  JobsPut,
+  NewJob,
+  PutJobs,
+  RetryToken
+} from './messages.ts'
 import { childrenListed, jobStatuses } from './status-codec.ts'
 
 /** A caller is `principal | host | listener`. It ends its message, and takes no bytes if it is absent. */
@@ -26,14 +36,46 @@ const readCaller = (fields: Fields): JobCaller => ({
   listener: fields.text()!
 })
 
+/** A retry token is `sender | sequence f64 | age ms f64 | timeout ms f64`, or only a null sender if it is absent. */
+const retryBytes = (retry: RetryToken | undefined): number =>
+  retry === undefined ? textBytes(null) : textBytes(retry.sender) + 24
+
+function putRetry (fields: Fields, retry: RetryToken | undefined): void {
+  fields.putText(retry?.sender ?? null)
+  if (retry === undefined) return
+  fields.putFloat64(retry.sequence)
+  fields.putFloat64(retry.ageMs)
+  fields.putFloat64(retry.timeoutMs)
+}
+
+function readRetry (fields: Fields): RetryToken | undefined {
+  const sender = fields.text()
+  if (sender === null) return undefined
+  return { sender, sequence: fields.float64(), ageMs: fields.float64(), timeoutMs: fields.float64() }
+}
+
 const policies = [undefined, 'fail', 'run'] as const
 
-/** A job's options are `keep ms f64 | parent i32 | policy i32 | key`, with 0 or null for those that are absent. */
-function putOptions (fields: Fields, { keepMs = 0, parent = 0, onChildFailure, key }: NewJob): void {
+const needsOptions = (job: NewJob): boolean => hasOptions(job) || job.trace !== undefined
+
+const optionsBytes = ({ key, debounceId, trace }: NewJob): number =>
+  24 + textBytes(key ?? null) + textBytes(debounceId ?? null) + textBytes(trace ?? null)
+
+/**
+ * A job's options are `keep ms f64 | parent i32 | policy i32 | key | keep failed ms f64 | debounce id | trace`, with 0
+ * or null for those that are absent.
+ */
+function putOptions (
+  fields: Fields,
+  { keepMs = 0, parent = 0, onChildFailure, key, keepFailedMs = 0, debounceId, trace }: NewJob
+): void {
   fields.putFloat64(keepMs)
   fields.putInt32(parent)
   fields.putInt32(policies.indexOf(onChildFailure))
   fields.putText(key ?? null)
+  fields.putFloat64(keepFailedMs)
+  fields.putText(debounceId ?? null)
+  fields.putText(trace ?? null)
 }
 
 function readNewJob (fields: Fields): NewJob {
@@ -57,26 +99,29 @@ function readNewJob (fields: Fields): NewJob {
     keepMs,
     parent,
     onChildFailure,
-    key: fields.text() ?? undefined
+    key: fields.text() ?? undefined,
+    keepFailedMs: fields.float64() || undefined,
+    debounceId: fields.text() ?? undefined,
+    trace: fields.text() ?? undefined
   }
 }
 
 /**
  * replyTo u32 | correlation u32 | jobs: priority f64 | delay ms f64 | ttr ms f64 | tube | idempotency key | body |
- * has options i32 | options
+ * has options i32 | options, and then the retry token
  */
 const putJobs: MessageCodec<PutJobs> = {
   kind: 'put-jobs',
   code: 30,
-  size: ({ jobs }) => {
-    let bytes = 12
+  size: ({ jobs, retry }) => {
+    let bytes = 12 + retryBytes(retry)
     for (const job of jobs) {
       bytes += 32 + textBytes(job.tube) + textBytes(job.ownId) + job.body.length
-      if (hasOptions(job)) bytes += 16 + textBytes(job.key ?? null)
+      if (needsOptions(job)) bytes += optionsBytes(job)
     }
     return bytes
   },
-  write: ({ replyTo, correlation, jobs }, memory, offset) => {
+  write: ({ replyTo, correlation, jobs, retry }, memory, offset) => {
     const fields = new Fields(memory, offset)
     fields.putInt32(replyTo)
     fields.putInt32(correlation)
@@ -89,10 +134,11 @@ const putJobs: MessageCodec<PutJobs> = {
       fields.putText(tube)
       fields.putText(ownId)
       fields.putBytes(body) // the one copy on the way to another thread
-      const withOptions = hasOptions(job)
+      const withOptions = needsOptions(job)
       fields.putInt32(withOptions ? 1 : 0)
       if (withOptions) putOptions(fields, job)
     }
+    putRetry(fields, retry)
   },
   read: (memory, offset) => {
     const fields = new Fields(memory, offset)
@@ -100,7 +146,8 @@ const putJobs: MessageCodec<PutJobs> = {
       kind: 'put-jobs',
       replyTo: fields.uint32() as ActorId,
       correlation: fields.uint32(),
-      jobs: fields.list(() => readNewJob(fields))
+      jobs: fields.list(() => readNewJob(fields)),
+      retry: readRetry(fields)
     }
   }
 }
@@ -171,15 +218,15 @@ const claimJobs: MessageCodec<ClaimJobs> = {
 
 /**
  * correlation u32 | error code i32 | jobs: id f64 | priority f64 | ttr ms f64 | attempts, crashes, keeps result i32 |
- * key | run key | tube | body
+ * key | run key | trace | tube | body
  */
 const jobsClaimed: MessageCodec<JobsClaimed> = {
   kind: 'jobs-claimed',
   code: 33,
   size: ({ jobs }) => {
     let bytes = 12
-    for (const { key = null, runKey = null, tube, body } of jobs) {
-      bytes += 40 + textBytes(key) + textBytes(runKey) + textBytes(tube) + body.length
+    for (const { key = null, runKey = null, trace = null, tube, body } of jobs) {
+      bytes += 40 + textBytes(key) + textBytes(runKey) + textBytes(trace) + textBytes(tube) + body.length
     }
     return bytes
   },
@@ -188,7 +235,7 @@ const jobsClaimed: MessageCodec<JobsClaimed> = {
     fields.putInt32(correlation)
     fields.putInt32(errorCode)
     fields.putInt32(jobs.length)
-    for (const { id, priority, ttrMs, attempts, crashes = 0, keepsResult, key, runKey, tube, body } of jobs) {
+    for (const { id, priority, ttrMs, attempts, crashes = 0, keepsResult, key, runKey, trace, tube, body } of jobs) {
       fields.putFloat64(id)
       fields.putFloat64(priority)
       fields.putFloat64(ttrMs)
@@ -197,6 +244,7 @@ const jobsClaimed: MessageCodec<JobsClaimed> = {
       fields.putInt32(keepsResult === true ? 1 : 0)
       fields.putText(key ?? null)
       fields.putText(runKey ?? null)
+      fields.putText(trace ?? null)
       fields.putText(tube)
       fields.putBytes(body)
     }
@@ -216,6 +264,7 @@ const jobsClaimed: MessageCodec<JobsClaimed> = {
         keepsResult: fields.int32() !== 0,
         key: fields.text() ?? undefined,
         runKey: fields.text() ?? undefined,
+        trace: fields.text() ?? undefined,
         tube: fields.text()!,
         body: fields.bytes()
       }))
@@ -227,15 +276,16 @@ const targets = ['deleted', 'ready', 'buried'] as const
 
 /**
  * 0 replyTo u32 | 4 correlation u32 | 8 id f64 | 16 token f64 | 24 delay ms f64 | 32 priority f64 | 40 to u16 |
- * 42 flags u8 (1: postpone, 2: has error, 4: has result, 8: is late, 16: result dropped) | 43 has caller u8 |
- * 44 error | result | caller
+ * 42 flags u8 (1: postpone, 2: has error, 4: has result, 8: is late, 16: result dropped, 32: may be late) |
+ * 43 has caller u8 | 44 error and stack | result | retry token | caller
  */
 const finishJob: MessageCodec<FinishJob> = {
   kind: 'finish-job',
   code: 34,
-  size: ({ error, result, caller }) =>
-    44 + (error === undefined ? 0 : textBytes(error)) + (result === undefined ? 0 : 4 + result.length) +
-    callerBytes(caller),
+  size: ({ error, stack = null, result, retry, caller }) =>
+    44 + (error === undefined ? 0 : textBytes(error) + textBytes(stack)) +
+    (result === undefined ? 0 : 4 + result.length) +
+    retryBytes(retry) + callerBytes(caller),
   write: (message, memory, offset) => {
     const { replyTo, correlation, id, token, delayMs, priority, to, postpone, error, result, isLate, caller } = message
     const { view } = memory
@@ -247,12 +297,17 @@ const finishJob: MessageCodec<FinishJob> = {
     view.setFloat64(offset + 32, priority, true)
     view.setUint16(offset + 40, targets.indexOf(to), true)
     const present = (error === undefined ? 0 : 2) | (result === undefined ? 0 : 4)
-    const flags = (postpone === true ? 1 : 0) | (isLate === true ? 8 : 0) | (message.resultDropped === true ? 16 : 0)
+    const flags = (postpone === true ? 1 : 0) | (isLate === true ? 8 : 0) | (message.resultDropped === true ? 16 : 0) |
+      (message.mayBeLate === true ? 32 : 0)
     view.setUint8(offset + 42, flags | present)
     view.setUint8(offset + 43, caller === undefined ? 0 : 1)
     const fields = new Fields(memory, offset + 44)
-    if (error !== undefined) fields.putText(error)
+    if (error !== undefined) {
+      fields.putText(error)
+      fields.putText(message.stack ?? null)
+    }
     if (result !== undefined) fields.putBytes(result)
+    putRetry(fields, message.retry)
     if (caller !== undefined) putCaller(fields, caller)
   },
   read: (memory, offset) => {
@@ -270,9 +325,12 @@ const finishJob: MessageCodec<FinishJob> = {
       to: targets[view.getUint16(offset + 40, true)]!,
       postpone: (flags & 1) !== 0,
       error: (flags & 2) === 0 ? undefined : fields.text()!,
+      stack: (flags & 2) === 0 ? undefined : fields.text() ?? undefined,
       result: (flags & 4) === 0 ? undefined : fields.bytes(),
       resultDropped: (flags & 16) !== 0,
       isLate: (flags & 8) !== 0,
+      mayBeLate: (flags & 32) !== 0,
+      retry: readRetry(fields),
       caller: view.getUint8(offset + 43) === 0 ? undefined : readCaller(fields)
     }
   }

@@ -78,6 +78,18 @@ export class Flows {
     return this.#trees.children(row)
   }
 
+  /** Returns an unfinished job, followed by the unfinished jobs to which its cancellation spreads. */
+  reachOf (row: number): number[] {
+    const spreadsUp = this.#rows.optional.number(row, 'onChildFailure') === StoredPolicy.fail
+    const reach = new Set([row])
+    for (const reached of reach) {
+      const parent = this.#trees.parent(reached)
+      if (spreadsUp && parent !== -1 && isUnfinished(this.#effects.get(parent))) reach.add(parent)
+      for (const child of this.children(reached)) if (isUnfinished(this.#effects.get(child))) reach.add(child)
+    }
+    return [...reach]
+  }
+
   /** Returns the row of a buried descendant of a failed job. */
   buriedBelow (row: number): number {
     let below = row

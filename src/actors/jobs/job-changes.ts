@@ -11,8 +11,9 @@
  * Below the feature level {@link jobCrashesLevel}, no job is postponed and no crash is counted. Below
  * {@link schedulesLevel}, or beyond their budget, last errors are kept only in the leader's memory.
  */
-import { jobCrashesLevel, schedulesLevel } from '../../base/versions.ts'
+import { jobControlLevel, jobCrashesLevel, schedulesLevel } from '../../base/versions.ts'
 import { crashesMax, type JobColumns } from '../../pending/entries.ts'
+import type { TextColumn } from '../../pending/optional-columns.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Claim } from './claims.ts'
 import type { JobParts } from './job-parts.ts'
@@ -28,8 +29,8 @@ export const takenBackErrors = {
   expired: 'the time to run (TTR) expired',
   lost: 'the connection to the worker was lost'
 } as const
-/** The approximate size of the objects that hold a stored text. */
-const textOverheadBytes = 128
+/** The token of a job that has lost its worker without counting a crash, because the worker's broker has stopped. */
+const interruptedToken = -1
 const cancelled: Ending = { outcome: 'cancelled', token: 0 }
 
 type Change = { -readonly [Name in keyof JobColumns]?: JobColumns[Name] }
@@ -49,19 +50,21 @@ export class JobChanges {
   }
 
   /** Completes a job for its worker, or cancels it for any other client. */
-  delete (row: number, { token, isLate, result, resultDropped }: FinishJob, committed: () => void): void {
-    // No worker can have run a job whose children are unfinished.
-    const hasRun = token !== 0 || (isLate === true && this.#options.flows().unfinishedChildren(row) === 0)
+  delete (row: number, { token, isLate, mayBeLate, result, resultDropped }: FinishJob, committed: () => void): void {
+    // No worker can have run a job that still waits for others.
+    const hasRun = token !== 0 ||
+      ((isLate === true || (mayBeLate === true && this.#wasLost(row))) && !this.#options.tubes().isHeld(row))
     this.#end(row, hasRun ? { outcome: 'completed', token, result, resultDropped } : cancelled, committed)
   }
 
-  /** Cancels a job because another job of its flow was cancelled. */
+  /** Cancels a job, and ends its reservation if it has one. */
   cancel (row: number): void {
     this.#end(row, cancelled, () => {})
   }
 
   /** Releases, buries or kicks a job. */
-  move (row: number, { id, token, to, delayMs, priority, postpone, error }: FinishJob, committed: () => void): void {
+  move (row: number, request: FinishJob, committed: () => void): void {
+    const { id, token, to, delayMs, priority, postpone } = request
     const { rows, histories, dateMs } = this.#options
     const change: Change = to === 'buried'
       ? { state: RowState.buried, due: dateMs() }
@@ -70,7 +73,7 @@ export class JobChanges {
     const count = to === 'buried' ? 'buries' : rows().state(row) === RowState.reserved ? 'releases' : 'kicks'
     const isPostponed = count === 'releases' && postpone === true
     const uncounted = count === 'kicks' ? this.#reset(row, change) : isPostponed ? this.#postpone(row, change) : 0
-    this.#change(row, change, token, count === 'kicks' || isPostponed ? undefined : error, hasEnded => {
+    this.#change(row, change, token, count === 'kicks' ? {} : request, hasEnded => {
       if (hasEnded) return committed()
       const history = histories.of(id)
       history[count]++
@@ -100,15 +103,16 @@ export class JobChanges {
    */
   takeBack ({ row, id, abandoned }: Reservation): void {
     const { rows, tubes, histories, dateMs } = this.#options
-    const isPostponed = abandoned === 'postponed'
-    const isExhausted = !isPostponed && tubes().isExhausted(row)
+    const isPostponed = abandoned === 'postponed' || abandoned === 'interrupted'
+    const isExhausted = !isPostponed && tubes().isExhausted(row) && !this.#options.debounces().hasSuccessor(row)
     const change: Change = isExhausted
       ? { state: RowState.buried, due: dateMs(), token: 0 }
       : { state: RowState.job, due: atOnce, token: 0 }
+    if (abandoned === 'interrupted' && this.#options.featureLevel() >= jobControlLevel) change.token = interruptedToken
     const uncounted = isPostponed ? this.#postpone(row, change) : 0
     if (!isPostponed && this.#countsCrashes) change.crashes = Math.min(rows().jobs!.crashes(row) + 1, crashesMax)
     const { totals } = tubes().pick(row)!
-    this.#change(row, change, 0, isPostponed ? undefined : takenBackErrors[abandoned ?? 'expired'], hasEnded => {
+    this.#change(row, change, 0, isPostponed ? {} : { error: takenBackErrors[abandoned ?? 'expired'] }, hasEnded => {
       if (isExhausted) totals.exhausted++
       if (abandoned === undefined) totals.timeouts++
       if (hasEnded) return
@@ -127,10 +131,13 @@ export class JobChanges {
     row: number,
     change: Change,
     token: number,
-    error: string | undefined,
+    { error, stack = '' }: Pick<FinishJob, 'error' | 'stack'>,
     committed: (hasEnded: boolean) => void
   ): void {
-    const { rows, flows, tubes, entries, histories } = this.#options
+    const { rows, flows, debounces, tubes, entries, histories } = this.#options
+    if (change.state === RowState.job && debounces().hasSuccessor(row)) {
+      return this.#end(row, cancelled, () => committed(true))
+    }
     const isStored = error !== undefined && this.#storesErrors
     const before = rows().optional.text(row, 'lastError')
     // If the new error cannot be stored, the older one is cleared, or it would be reported as the last.
@@ -138,7 +145,12 @@ export class JobChanges {
     if (change.state === RowState.buried && flows().failsForGood(row)) {
       return this.#end(row, { outcome: 'failed', token, lastError }, () => committed(true))
     }
-    if (lastError !== before) change.optional = { lastError }
+    const setText = (name: TextColumn, text: string): void => {
+      if (text !== rows().optional.text(row, name)) (change.optional ??= {})[name] = text
+    }
+    setText('lastError', lastError)
+    if (error !== undefined) setText('stack', isStored && this.#storesStacks ? stack : '')
+    if (change.state === RowState.buried) setText('debounceId', '')
     tubes().pick(row)
     entries.change(row, change, () => {
       if (error !== undefined && !isStored) histories.of(rows().id(row)).lastError = error
@@ -167,9 +179,18 @@ export class JobChanges {
   /** Whether rows can take another error. Ending a reservation must work either way. */
   get #storesErrors (): boolean {
     const { rows, featureLevel, jobLimits } = this.#options
-    const { optional } = rows()
-    const bytes = optional.textBytes('lastError') + textOverheadBytes * optional.textCount('lastError')
-    return featureLevel() >= schedulesLevel && bytes < jobLimits.errorsBytesMax
+    return featureLevel() >= schedulesLevel && rows().optional.textMemory('lastError') < jobLimits.errorsBytesMax
+  }
+
+  get #storesStacks (): boolean {
+    const { rows, featureLevel, jobLimits } = this.#options
+    return featureLevel() >= jobControlLevel && rows().optional.textMemory('stack') < jobLimits.stacksBytesMax
+  }
+
+  /** Whether the job's last reservation was taken from its worker. One that the worker has ended leaves its token. */
+  #wasLost (row: number): boolean {
+    const jobs = this.#options.rows().jobs!
+    return jobs.token(row) === interruptedToken || (jobs.token(row) === 0 && jobs.crashes(row) > 0)
   }
 
   get #countsCrashes (): boolean {

@@ -13,12 +13,14 @@ import type { JobChanges } from './job-changes.ts'
 import type { JobParts } from './job-parts.ts'
 import { findJob, outcomeOf } from './job-rows.ts'
 import type { AbandonJobs, ClaimJob, ExtendJob, FinishJob } from './messages.ts'
+import type { Receipts } from './receipts.ts'
 import type { Tubes } from './tubes.ts'
 
 export interface JobCommandsOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
   readonly claims: Claims
   readonly changes: JobChanges
+  readonly receipts: Receipts
   /** Ends the reservations whose deadlines have passed. */
   readonly processDue: (out: Outbox) => void
 }
@@ -42,7 +44,7 @@ export class JobCommands {
   }
 
   finish (request: FinishJob, out: Outbox): void {
-    const { replica, busy, store, tubes, flows, entries, changes, responses, dateMs } = this.#options
+    const { replica, busy, store, tubes, debounces, entries, changes, receipts, responses, dateMs } = this.#options
     const { id, token, to, result } = request
     if (this.#isTooLarge(request, 'result', result, jobBounds.resultBytesMax, out)) return
     const { rows, outcomes } = store()
@@ -52,10 +54,12 @@ export class JobCommands {
       const isDone = to === 'deleted' && outcomes.of(id) !== undefined && outcomes.offsetOf(id) === token
       return this.#repeated(request, isDone, out)
     }
-    if (busy.has(row)) {
+    // A job that is about to be replaced would survive if its successor went first.
+    const busyRow = busy.has(row) ? row : debounces().predecessorOf(row)
+    if (busyRow !== -1 && busy.has(busyRow)) {
       // The result is borrowed for this turn only.
       const own = { ...request, result: result && new Uint8Array(result) }
-      return busy.wait(row, () => this.finish(own, out))
+      return busy.wait(busyRow, () => this.finish(own, out))
     }
     const isOwn = rows.jobs!.token(row) === token
     const state = rows.state(row)
@@ -67,12 +71,14 @@ export class JobCommands {
     if (!isHeld && token !== 0) return this.#repeated(request, isOwn && to !== 'deleted', out)
     const isAllowed = isHeld
       ? isOwn
-      : to === 'deleted' || (flows().heldAs(row) === undefined && (to === 'buried' || tubes().isKickable(row)))
+      : to === 'deleted' || (!tubes().isHeld(row) && (to === 'buried' || tubes().isKickable(row)))
     if (!isAllowed) return responses.done(request, false, out)
     if (!replica.canAppend) return responses.fail(request, out)
     const committed = (): void => responses.done(request, true, out)
-    if (to === 'deleted') changes.delete(row, request, committed)
-    else changes.move(row, request, committed)
+    receipts.cover(request, () => {
+      if (to === 'deleted') changes.delete(row, request, committed)
+      else changes.move(row, request, committed)
+    })
     if (entries.isOverdue) entries.flush(dateMs(), out)
     out.turnEnd()
   }
@@ -110,8 +116,9 @@ export class JobCommands {
    */
   abandon (request: AbandonJobs, out: Outbox): void {
     const { busy, reservations, claims, responses, processDue } = this.#options
+    const how = request.postpone !== true ? 'lost' : request.wasReceived === true ? 'interrupted' : 'postponed'
     for (const token of request.tokens) {
-      reservations.abandon(token, request.postpone === true ? 'postponed' : 'lost')
+      reservations.abandon(token, how)
       claims.abandon(token, out)
     }
     processDue(out)
@@ -146,7 +153,8 @@ export class JobCommands {
   #rowOf (request: ClaimJob | FinishJob | ExtendJob, api: string, operation: Operation): number {
     const rows = this.#options.rows()
     const row = findJob(rows, request.id)
-    if (row === -1 || request.caller === undefined) return row
+    if (row === -1 || this.#options.debounces().isReplaced(row)) return -1
+    if (request.caller === undefined) return row
     return this.#options.access.allows(request, api, operation, rows.jobs!.tube(row)) ? row : -1
   }
 

@@ -23,6 +23,9 @@ export class JobEntries {
   readonly #changes = new EntryWriter(true)
   readonly #overwrites = new EntryWriter(true)
   readonly #ends = new EntryWriter(true)
+  readonly #steps = new EntryWriter(true)
+  /** Takes all entries while {@link together} runs. */
+  #step: EntryWriter | undefined
 
   constructor (replica: PendingReplica, busy: BusyRows, rows: () => Rows) {
     this.#replica = replica
@@ -32,7 +35,7 @@ export class JobEntries {
 
   /** Whether entries are waiting for the end of the turn. */
   get isDue (): boolean {
-    return this.#changes.count + this.#overwrites.count + this.#ends.count > 0
+    return this.#changes.count + this.#overwrites.count + this.#ends.count + this.#steps.count > 0
   }
 
   /** Whether a new job of this size has to go into the next batch. */
@@ -40,18 +43,25 @@ export class JobEntries {
     return this.#puts.count > 0 && this.#puts.size + bodyBytes > putBytesMax
   }
 
-  /** Whether the results of this turn fill a batch, so that {@link flush} must not wait for the turn's end. */
+  /** Whether the entries of this turn fill a batch, so that {@link flush} must not wait for the turn's end. */
   get isOverdue (): boolean {
-    return this.#overwrites.size > putBytesMax
+    return this.#changes.size + this.#overwrites.size + this.#steps.size > putBytesMax
+  }
+
+  /** Keeps the entries that `write` adds in one batch and in their order, so that they take effect as a whole. */
+  together (write: () => void): void {
+    this.#step = this.#steps
+    write()
+    this.#step = undefined
   }
 
   put (id: number, columns: JobColumns, body: Uint8Array, createdMs: number): void {
-    writeJob(this.#puts, id, columns, body, createdMs)
+    writeJob(this.#step ?? this.#puts, id, columns, body, createdMs)
   }
 
   /** Replaces all columns and the body of an existing job. */
   overwrite (row: number, columns: JobColumns, body: Uint8Array, createdMs: number, taken: RowFree): void {
-    writeJob(this.#overwrites, this.#rows().id(row), columns, body, createdMs)
+    writeJob(this.#step ?? this.#overwrites, this.#rows().id(row), columns, body, createdMs)
     this.#busy.wait(row, taken)
   }
 
@@ -64,14 +74,22 @@ export class JobEntries {
     if (columns.attempts !== undefined) which |= Changed.attempts
     if (columns.token !== undefined) which |= Changed.token
     if (columns.crashes !== undefined) which |= Changed.crashes
-    this.#changes.change(this.#rows().id(row), which, columns)
+    const changes = this.#step ?? this.#changes
+    changes.change(this.#rows().id(row), which, columns)
     this.#busy.wait(row, taken)
   }
 
   /** @param token  the token of the request, or 0; a retry with the same token is told that it has succeeded */
   end (row: number, token: number, taken: RowFree): void {
-    this.#ends.finish(this.#rows().id(row), PendingStatus.ended, token)
+    const ends = this.#step ?? this.#ends
+    ends.finish(this.#rows().id(row), PendingStatus.ended, token)
     this.#busy.wait(row, taken)
+  }
+
+  /** Removes a row without remembering its outcome, which would displace that of a job. */
+  discard (row: number): void {
+    this.#ends.finish(this.#rows().id(row), PendingStatus.unknown, 0)
+    this.#busy.add(row)
   }
 
   /** Appends the new jobs. Returns the batch's end offset: the jobs are committed once the store reaches it. */
@@ -86,6 +104,7 @@ export class JobEntries {
     if (this.#changes.count > 0) this.#append(this.#changes, ControlType.change, timestampMs, out)
     if (this.#overwrites.count > 0) this.#append(this.#overwrites, ControlType.put, timestampMs, out)
     if (this.#ends.count > 0) this.#append(this.#ends, ControlType.end, timestampMs, out)
+    if (this.#steps.count > 0) this.#append(this.#steps, this.#steps.type, timestampMs, out)
   }
 
   clear (): void {
@@ -93,6 +112,7 @@ export class JobEntries {
     this.#changes.clear()
     this.#overwrites.clear()
     this.#ends.clear()
+    this.#steps.clear()
   }
 
   #append (entries: EntryWriter, type: number, timestampMs: number, out: Outbox): void {

@@ -1,4 +1,6 @@
 /** Limits on what the job leader keeps on the JavaScript heap. The jobs themselves are stored outside the heap. */
+import { jobBounds } from '../../base/domain/job-bounds.ts'
+
 export interface JobLimits {
   /** The maximum number of tubes with jobs. Each takes about 1 KiB. */
   readonly tubesMax: number
@@ -22,6 +24,15 @@ export interface JobLimits {
   /** The maximum memory for progress reports, and for last errors. */
   readonly progressBytesMax: number
   readonly errorsBytesMax: number
+  /** The maximum memory for stack traces, and for trace contexts. Further ones are dropped. */
+  readonly stacksBytesMax: number
+  readonly tracesBytesMax: number
+  /** The maximum number of debounce ids with jobs. Each takes about 400 bytes. */
+  readonly debounceIdsMax: number
+  /** The maximum number of receipts. Only those that order debounced puts are on the heap. */
+  readonly receiptsMax: number
+  /** The number of paused tubes at which a further pause without end is refused. */
+  readonly pausedTubesMax: number
   /** The maximum number of waits, and of the jobs that they wait for. An awaited job takes about 150 bytes. */
   readonly waitsMax: number
   readonly awaitedJobsMax: number
@@ -42,6 +53,11 @@ export function jobLimitsOf (heapBytes = 2 ** 31): JobLimits {
     resultsBytesMax: 1 << 30,
     progressBytesMax: 64 << 20,
     errorsBytesMax: Math.min(64 << 20, heapBytes / 16),
+    stacksBytesMax: Math.min(jobBounds.stacksBytesMax, heapBytes / 16),
+    tracesBytesMax: Math.min(64 << 20, heapBytes / 16),
+    debounceIdsMax: Math.floor(heapBytes / 8192),
+    receiptsMax: Math.floor(heapBytes / 4096),
+    pausedTubesMax: jobBounds.pausedTubesMax,
     waitsMax: 10_000,
     awaitedJobsMax: Math.floor(heapBytes / 2048)
   }

@@ -4,6 +4,7 @@ import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
+import type { Debounces } from './debounces.ts'
 import type { Flows } from './flows.ts'
 import type { JobAccess } from './job-access.ts'
 import type { JobBodies } from './job-bodies.ts'
@@ -22,6 +23,7 @@ export interface JobParts {
   readonly store: () => PendingStore
   readonly rows: () => Rows
   readonly flows: () => Flows
+  readonly debounces: () => Debounces
   readonly dateMs: () => number
   /** Returns the monotonic time, in milliseconds. */
   readonly now: () => number

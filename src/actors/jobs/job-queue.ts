@@ -22,6 +22,8 @@ import type { PendingReplica } from '../pending/ports.ts'
 import type { PendingReads } from '../pending/reads.ts'
 import { Cancellations } from './cancellations.ts'
 import { Claims, type Claim, type ClaimOver, type JobAgain, type RateDue } from './claims.ts'
+import { Debounces } from './debounces.ts'
+import { FlowCancels } from './flow-cancels.ts'
 import { Flows } from './flows.ts'
 import { JobAccess, type TubeRights } from './job-access.ts'
 import { JobBodies, type JobBodiesRead } from './job-bodies.ts'
@@ -40,6 +42,7 @@ import { NewJobs, type NewJobsOptions, type Put } from './new-jobs.ts'
 import { Pauses } from './pauses.ts'
 import { Placement } from './placement.ts'
 import { Progress } from './progress.ts'
+import { Receipts } from './receipts.ts'
 import { Reservations } from './reservations.ts'
 import { Results, type ResultsHost } from './results.ts'
 import { Statuses } from './statuses.ts'
@@ -109,9 +112,12 @@ export class JobQueue {
   readonly #statuses: Statuses
   readonly #waiters: Waiters
   readonly #cancellations: Cancellations
+  readonly #flowCancels: FlowCancels
+  readonly #receipts: Receipts
   #store!: PendingStore
   #tubes!: Tubes<Claim>
   #flows!: Flows
+  #debounces!: Debounces
   #now = 0
   #dateMs = 0
   /** The monotonic time at which the {@link JobsTime} timer fires. */
@@ -137,6 +143,7 @@ export class JobQueue {
       rows: () => this.#store.rows,
       tubes: () => this.#tubes,
       flows: () => this.#flows,
+      debounces: () => this.#debounces,
       progress: this.#progress,
       dateMs: () => this.#dateMs,
       now: () => this.#now,
@@ -149,19 +156,24 @@ export class JobQueue {
       confirm: responses.confirm.bind(responses),
       histories: this.#histories
     }
-    const claims = this.#claims = new Claims(parts)
+    const receipts = this.#receipts = new Receipts({ ...parts, ...host })
+    const claims: Claims = this.#claims = new Claims({
+      ...parts,
+      recordUsage: limiter => limitRows.recordUsage(limiter)
+    })
     const results = this.#results = new Results({ ...parts, ...host, removed: (...job) => waiters.removed(...job) })
     const statuses = this.#statuses = new Statuses({ ...parts, results })
     const waiters: Waiters = this.#waiters = new Waiters({ ...parts, statuses })
     const views = this.#views = new JobViews({ ...parts, results, statuses })
     const changes = this.#changes = new JobChanges({ ...parts, results, waiters })
     const cancellations = this.#cancellations = new Cancellations({ ...parts, changes })
+    const flowCancels = this.#flowCancels = new FlowCancels({ ...parts, ...host, changes, receipts, statuses })
     const { state, limits } = options
     const respond = this.#respondToPut.bind(this)
-    const newJobs = this.#newJobs = new NewJobs({ ...parts, state, limits, results, respond })
+    const newJobs = this.#newJobs = new NewJobs({ ...parts, state, limits, results, receipts, respond })
     this.runs = new JobRuns({ ...parts, state, newJobs })
-    const pauses = this.#pauses = new Pauses({ ...parts, newJobs })
-    const limitRows = this.#limitRows = new LimitRows({ ...parts, claims, newJobs })
+    const pauses = this.#pauses = new Pauses({ ...parts, newJobs, receipts })
+    const limitRows = this.#limitRows = new LimitRows({ ...parts, claims, newJobs, receipts })
     const placement = this.placement = new Placement({
       ...parts,
       claims,
@@ -170,9 +182,11 @@ export class JobQueue {
       limitRows,
       results,
       waiters,
-      cancellations
+      cancellations,
+      flowCancels,
+      receipts
     })
-    this.#commands = new JobCommands({ ...parts, claims, changes, processDue: out => this.#processDue(out) })
+    this.#commands = new JobCommands({ ...parts, claims, changes, receipts, processDue: out => this.#processDue(out) })
     this.#kicks = new Kicks({ ...parts, changes, placement })
   }
 
@@ -217,7 +231,8 @@ export class JobQueue {
   /** Empties the tubes and flows. A follower keeps none. */
   #forgetRows (): void {
     const flows = this.#flows = new Flows(this.#store.rows, row => this.placement.refresh(row))
-    this.#tubes = new Tubes(this.#store.rows, { heldAs: row => flows.heldAs(row) })
+    const debounces = this.#debounces = new Debounces(this.#store.rows, row => this.placement.refresh(row))
+    this.#tubes = new Tubes(this.#store.rows, { heldAs: row => flows.heldAs(row) ?? debounces.heldAs(row) })
   }
 
   #placeRows (out: Outbox): void {
@@ -241,6 +256,8 @@ export class JobQueue {
     this.#results.stop()
     this.#progress.clear()
     this.#cancellations.stop()
+    this.#flowCancels.stop()
+    this.#receipts.stop()
     this.#forgetRows()
     if (this.#timer !== undefined) out.cancel(this.#timer)
     this.#timer = undefined
@@ -267,7 +284,7 @@ export class JobQueue {
     if (message.kind === 'claim-jobs') return this.#claims.take(message, out)
     if (this.#responses.open.size >= openMax) return reject(message, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
     if (message.kind === 'wait-jobs') return this.#waiters.take(message, out)
-    this.#responses.open.add(message)
+    if (!this.#receipts.admit(message, out)) return
     switch (message.kind) {
       case 'put-jobs':
         return this.#newJobs.put(message, hasSpace, this.#dateMs, out)
@@ -275,6 +292,8 @@ export class JobQueue {
         return this.#commands.claim(message, out)
       case 'finish-job':
         return this.#commands.finish(message, out)
+      case 'cancel-job':
+        return this.#flowCancels.handle(message, out)
       case 'extend-job':
         return this.#commands.extend(message, out)
       case 'abandon-jobs':
@@ -377,13 +396,22 @@ export class JobQueue {
       if (!this.#busy.has(next.row) && !this.#claims.has(next.token)) this.#changes.takeBack(next)
     }
     this.#cancellations.processDue()
+    this.#flowCancels.processDue(out)
     this.#results.processDue()
+    this.#receipts.processDue()
     if (this.#claims.isDue || this.#newJobs.isDue || this.#entries.isDue) out.turnEnd()
     this.#wake(out)
   }
 
   #wake (out: Outbox): void {
-    const dueMs = this.#cancellations.isDue ? 0 : Math.min(this.#tubes.nextDue - this.#dateMs, this.#results.waitMs)
+    const dueMs = this.#cancellations.isDue
+      ? 0
+      : Math.min(
+        this.#tubes.nextDue - this.#dateMs,
+        this.#results.waitMs,
+        this.#flowCancels.waitMs,
+        this.#receipts.waitMs
+      )
     const deadlineMs = (this.#reservations.next?.rank ?? Infinity) - this.#now
     const waitMs = Math.max(
       retryMs,

@@ -3,11 +3,19 @@ import { ErrorCode } from '../../base/domain/error-code.ts'
 import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import type { PendingReplica } from '../pending/ports.ts'
-import { isRepeatable, type JobDone, type JobRequest, reject } from './messages.ts'
+import { isRepeatable, type JobDone, type JobRequest, reject, type Retried } from './messages.ts'
 import { OpenRequests } from './open-requests.ts'
+
+/** Returns the name that all attempts of a call share, or undefined if the request has no retry token. */
+export function callOf (request: JobRequest): string | undefined {
+  const { retry } = request as Retried
+  return retry && `${request.kind} ${retry.sender} ${retry.sequence}`
+}
 
 export class JobResponses {
   readonly open = new OpenRequests<JobRequest>()
+  /** The names of the calls that have an open request. */
+  readonly calls = new Set<string>()
   /** Responses that wait for ReadIndex, at most one for each request in flight. */
   readonly #reads: ReadIndexQueue<() => void>
 
@@ -28,7 +36,7 @@ export class JobResponses {
 
   send<R extends Reply> (request: JobRequest, reply: R, out: Outbox): void {
     // If leadership was lost meanwhile, the request has already been rejected.
-    if (this.open.delete(request)) out.tell(request.replyTo, reply)
+    if (this.#close(request)) out.tell(request.replyTo, reply)
   }
 
   /** @param isRepeated  whether an earlier request with the same token has already done it */
@@ -46,7 +54,7 @@ export class JobResponses {
   }
 
   reject (request: JobRequest, errorCode: number, out: Outbox, errorMessage?: string): void {
-    this.open.delete(request)
+    this.#close(request)
     reject(request, errorCode, out, errorMessage)
   }
 
@@ -57,5 +65,11 @@ export class JobResponses {
       reject(request, isRepeatable(request) ? ErrorCode.NOT_LEADER_OR_FOLLOWER : ErrorCode.REQUEST_TIMED_OUT, out)
     }
     this.#reads.clear()
+    this.calls.clear()
+  }
+
+  #close (request: JobRequest): boolean {
+    if (this.calls.size > 0) this.calls.delete(callOf(request) ?? '')
+    return this.open.delete(request)
   }
 }

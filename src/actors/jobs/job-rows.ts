@@ -1,5 +1,5 @@
 /** Interprets the rows of `__jobs`: which of them are jobs, and what their optional columns mean. */
-import { hasOptions } from '../../base/domain/job-options.ts'
+import { hasControlOptions, hasOptions } from '../../base/domain/job-options.ts'
 import type { OptionalColumns } from '../../pending/optional-columns.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
 import type { JobOutcome, NewJob } from './messages.ts'
@@ -37,8 +37,9 @@ export const keepsResult = ({ optional }: Rows, row: number): boolean =>
  * @param parent  the id of the job's parent, or 0
  */
 export function optionalColumnsOf (job: NewJob, parent: number, isInFlow: boolean): OptionalColumns | undefined {
-  const { key, keepMs, onChildFailure = 'fail' } = job
+  const { key, keepMs, keepFailedMs, debounceId, onChildFailure = 'fail' } = job
   if (!isInFlow && !hasOptions(job)) return undefined
   const hasPolicy = isInFlow || job.onChildFailure !== undefined
-  return { key, keepMs, parent, onChildFailure: hasPolicy ? StoredPolicy[onChildFailure] : 0 }
+  const columns = { key, keepMs, parent, onChildFailure: hasPolicy ? StoredPolicy[onChildFailure] : 0 }
+  return hasControlOptions(job) ? { ...columns, keepFailedMs, debounceId } : columns
 }

@@ -1,6 +1,8 @@
 /** Serves the read-only requests about jobs and tubes. */
 import { Operation } from '../../base/domain/acl.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
+import { endlessPauseMs } from '../../base/domain/job-bounds.ts'
+import { jobMatcher } from '../../base/domain/job-search.ts'
 import { createdMsOf } from '../../pending/body.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import { type Claim, describe } from './claims.ts'
@@ -10,8 +12,11 @@ import { allTubesMax } from './job-limits.ts'
 import type { JobParts } from './job-parts.ts'
 import { findJob, isResultDropped, outcomeOf, StoredPolicy } from './job-rows.ts'
 import type { FindJob, JobFound, JobState, ListTubes, SeenJob, TubeCounts, TubesListed, UseTubes } from './messages.ts'
+import { earlierState } from './messages.ts'
 import { limitsView } from './limits-view.ts'
+import { never } from './pauses.ts'
 import type { Results } from './results.ts'
+import { searchStep, type Selection } from './search-step.ts'
 import type { Statuses } from './statuses.ts'
 import type { Tube, Tubes } from './tubes.ts'
 
@@ -128,19 +133,14 @@ export class JobViews {
   }
 
   #find (request: FindJob, now: number, dateMs: number, out: Outbox, done: (reply: Reply) => void): void {
-    const { id, tube, state, limit, withBody, correlation } = request
-    const { store, bodies, histories, access, results } = this.#options
+    const { id, withBody, search, correlation } = request
+    const { store, bodies, histories } = this.#options
     const { rows } = store()
-    const row = findJob(rows, id)
-    const found = id === 0
-      ? this.#first(tube, state, limit)
-      : row === -1 || results.isExpired(row) ||
-          !access.allows(request, 'jobFind', withBody ? Operation.Read : Operation.Describe, rows.jobs!.tube(row))
-      ? []
-      : [row]
+    const { found, ...next } = this.#select(request)
     if (found.length === 0) {
-      return done({ kind: 'job-found', correlation, errorCode: ErrorCode.NONE, jobs: [] } as JobFound)
+      return done({ kind: 'job-found', correlation, errorCode: ErrorCode.NONE, jobs: [], ...next } as JobFound)
     }
+    const stack = id === 0 ? '' : rows.optional.text(found[0]!, 'stack')
     const jobs = found.map(row => ({ ...this.#describe(row, now, dateMs), dueMs: rows.due(row) }))
     const segments = found.map(row => rows.place(row).segment)
     this.#readings++
@@ -152,23 +152,47 @@ export class JobViews {
       const hasLeft = (row: number, index: number): boolean =>
         rows.find(jobs[index]!.id) !== row || rows.place(row).segment !== segments[index]
       if (!isRead && found.some(hasLeft)) return this.#find(request, now, dateMs, out, done)
-      const seen = (isRead ? jobs : []).map(({ dueMs, lastError, progress, ...job }, index) => {
+      const seen = (isRead ? jobs : []).map(({ dueMs, lastError, progress, trace, ...job }, index) => {
         const whole = read[index]!
         const createdMs = createdMsOf(whole)
         const delayMs = job.state === 'done' ? 0 : histories.find(job.id)?.delayMs ?? Math.max(0, dueMs - createdMs)
         // An error or the progress may quote the body, so they need the same right.
         const quotes = withBody &&
-          { ...lastError !== undefined && { lastError }, ...progress !== undefined && { progress } }
+          {
+            ...lastError !== undefined && { lastError },
+            ...progress !== undefined && { progress },
+            ...stack !== '' && { stack }
+          }
         return { ...job, ...quotes, delayMs, createdMs, body: withBody ? jobBytes(whole)! : noBody }
       })
+      const matches = search && jobMatcher(search.text)
       done(
         {
           kind: 'job-found',
           correlation,
           errorCode: isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR,
-          jobs: seen
+          jobs: matches === undefined ? seen : seen.filter(({ body, lastError }) => matches(body, lastError)),
+          ...next
         } as JobFound
       )
+    })
+  }
+
+  #select (request: FindJob): Selection {
+    const { id, tube, state, limit, withBody, ownId, search } = request
+    const { replica, tubes, debounces, access, results, statuses } = this.#options
+    const rows = this.#options.rows()
+    if (id !== 0 || ownId !== undefined) {
+      const row = id === 0 ? rows.jobs!.findByKey(tube, ownId!) : findJob(rows, id)
+      const isShown = row !== -1 && !results.isExpired(row) && !debounces().isReplaced(row) &&
+        access.allows(request, 'jobFind', withBody ? Operation.Read : Operation.Describe, rows.jobs!.tube(row))
+      return { found: isShown ? [row] : [] }
+    }
+    if (search === undefined || tubes().find(tube) === undefined) return { found: this.#first(tube, state, limit) }
+    return searchStep(rows, replica.term, search.cursor, row => {
+      if (rows.jobs!.tube(row) !== tube) return false
+      const actual = statuses.stateOf(row)
+      return actual !== 'done' && (search.inAnyState || state === actual || state === earlierState(actual))
     })
   }
 
@@ -224,10 +248,12 @@ export class JobViews {
   #optionsOf (row: number): Partial<SeenJob> {
     const rows = this.#options.rows()
     const flows = this.#options.flows()
-    const { keepMs, parent, onChildFailure } = rows.optional.of(row) ?? {}
+    const { keepMs, keepFailedMs, debounceId, parent, onChildFailure } = rows.optional.of(row) ?? {}
     const outcome = outcomeOf(rows, row)
     return {
       ...keepMs !== undefined && { keepMs },
+      ...keepFailedMs !== undefined && { keepFailedMs },
+      ...debounceId !== undefined && { debounceId },
       ...parent !== undefined && { parent },
       ...onChildFailure !== undefined && {
         onChildFailure: onChildFailure === StoredPolicy.run ? 'run' : 'fail',
@@ -241,7 +267,8 @@ export class JobViews {
   #countsOf (tube: Tube<Claim>, ages: number, isAlone: boolean, dateMs: number): TubeCounts {
     const { tubes, store } = this.#options
     const { name, counts, waiting, using, watching, totals, pause } = tube
-    const pauseLeftMs = pause === -1 ? 0 : Math.max(0, store().rows.due(pause) - dateMs)
+    const pauseEndMs = pause === -1 ? 0 : store().rows.due(pause)
+    const pauseLeftMs = pauseEndMs === never ? endlessPauseMs : Math.max(0, pauseEndMs - dateMs)
     return {
       name,
       ...counts,

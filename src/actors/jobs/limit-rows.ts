@@ -4,14 +4,16 @@
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { jobBounds } from '../../base/domain/job-bounds.ts'
-import { schedulesLevelProblem } from '../../base/versions.ts'
+import { jobControlLevel, schedulesLevelProblem } from '../../base/versions.ts'
+import type { OptionalColumns } from '../../pending/optional-columns.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Claim, Claims } from './claims.ts'
 import type { JobParts } from './job-parts.ts'
-import { Limiter } from './limiter.ts'
+import { isSlow, Limiter, noUsage } from './limiter.ts'
 import type { SetLimits, TubeLimits } from './messages.ts'
 import type { NewJobs } from './new-jobs.ts'
+import type { Receipts } from './receipts.ts'
 import type { Tube, Tubes } from './tubes.ts'
 
 /** The ids of these rows are above those of all jobs and pauses. */
@@ -23,6 +25,7 @@ export interface LimitRowsOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
   readonly claims: Claims
   readonly newJobs: NewJobs
+  readonly receipts: Receipts
 }
 
 export class LimitRows {
@@ -38,7 +41,7 @@ export class LimitRows {
   }
 
   handle (request: SetLimits, out: Outbox): void {
-    const { replica, busy, tubes, rows, entries, responses, featureLevel } = this.#options
+    const { replica, busy, tubes, rows, entries, receipts, responses, featureLevel } = this.#options
     const { tube: name, limits } = request
     const levelProblem = schedulesLevelProblem('limits', featureLevel())
     if (levelProblem !== undefined) return responses.reject(request, ErrorCode.UNSUPPORTED_VERSION, out, levelProblem)
@@ -57,9 +60,23 @@ export class LimitRows {
     if (isSame(limits, limiter?.limits ?? noLimits)) return responses.confirm(out, done)
     if (!replica.canAppend) return responses.fail(request, out)
     if (row === -1) this.#create(request, out)
-    else if (isSame(limits, noLimits)) entries.end(row, 0, done)
-    else entries.change(row, { optional: limitsOf(column => limits[column]) }, done)
+    else if (isSame(limits, noLimits)) receipts.cover(request, () => entries.end(row, 0, done))
+    else receipts.cover(request, () => entries.change(row, { optional: this.#columnsOf(limits, limiter) }, done))
     out.turnEnd()
+  }
+
+  /**
+   * Writes the usage of a slow rate. Call it before writing a reservation, so that no leader finds that without it.
+   * @returns -1, or the busy row for which the reservation must wait
+   */
+  recordUsage (limiter: Limiter): number {
+    const { rows, busy, entries, dateMs, featureLevel } = this.#options
+    if (!limiter.isCharged || !isSlow(limiter.limits) || featureLevel() < jobControlLevel) return -1
+    const row = rows().find(limiter.id)
+    if (busy.has(row)) return row
+    limiter.isCharged = false
+    entries.change(row, { optional: { usage: limiter.usage(dateMs()) } }, () => {})
+    return -1
   }
 
   /** Responds to a request whose new row the store has applied, and handles the requests that waited for it. */
@@ -75,16 +92,21 @@ export class LimitRows {
    * @param isInherited  whether a new leader has found the row
    */
   place (row: number, isInherited: boolean, out: Outbox): void {
-    const { tubes, claims, now } = this.#options
+    const { tubes, claims, now, dateMs } = this.#options
     const rows = this.#options.rows()
     const id = rows.id(row)
-    const limits = limitsOf(column => rows.optional.number(row, column))
+    const limits = {
+      ...limitsOf(column => rows.optional.number(row, column)),
+      ...rows.optional.number(row, 'isStrict') === 1 && { isStrict: true }
+    }
     const tube = tubes().get(rows.jobs!.tube(row))
     this.#nextId = Math.max(this.#nextId, id + 1)
     this.#limited.set(id, tube)
     const limiter = tube.limiter ?? new Limiter(limits, { id, now, freed: () => claims.slotFreed(tube) })
     limiter.change(limits)
-    if (isInherited) limiter.drain()
+    const usage = rows.optional.text(row, 'usage')
+    if (isInherited && usage !== '') limiter.restore(usage, dateMs())
+    else if (isInherited) limiter.drain()
     tube.limit(limiter)
     claims.limitsChanged(tube, out)
   }
@@ -104,21 +126,31 @@ export class LimitRows {
     this.#waiting.clear()
   }
 
+  #columnsOf (limits: TubeLimits, limiter: Limiter | undefined): OptionalColumns {
+    const { dateMs, featureLevel } = this.#options
+    const numbers = limitsOf(column => limits[column])
+    if (featureLevel() < jobControlLevel) return numbers
+    const usage = isSlow(limits) ? limiter?.usage(dateMs()) ?? noUsage : ''
+    return { ...numbers, isStrict: isStrict(limits) ? 1 : 0, usage }
+  }
+
   #create (request: SetLimits, out: Outbox): void {
     const { newJobs, responses, dateMs, jobLimits: { limitedTubesMax } } = this.#options
     if (this.#limited.size + this.#waiting.size >= limitedTubesMax) {
       const text = `at most ${limitedTubesMax} tubes may have limits: remove those of tubes that are no longer used`
       return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, text)
     }
-    const optional = limitsOf(column => request.limits[column])
+    const optional = this.#columnsOf(request.limits, undefined)
     newJobs.putSetting(this.#nextId++, request, { state: RowState.limits, due: 0, optional }, dateMs())
     this.#waiting.set(request.tube, [])
   }
 }
 
-const isSame = (a: TubeLimits, b: TubeLimits): boolean => names.every(name => a[name] === b[name])
+const isStrict = (limits: TubeLimits): boolean => limits.isStrict === true && limits.rate > 0
+const isSame = (a: TubeLimits, b: TubeLimits): boolean =>
+  names.every(name => a[name] === b[name]) && isStrict(a) === isStrict(b)
 
-function limitsOf (valueOf: (name: keyof TubeLimits) => number): TubeLimits {
+function limitsOf (valueOf: (name: typeof names[number]) => number): Omit<TubeLimits, 'isStrict'> {
   const limits = { ...noLimits }
   for (const name of names) limits[name] = valueOf(name)
   return limits

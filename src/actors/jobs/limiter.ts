@@ -1,8 +1,22 @@
 /**
- * The limits of one tube as the leader applies them, with the token bucket of its rate. The bucket runs on the
- * monotonic clock, so setting the date neither fills it nor stops it.
+ * The limits of one tube as the leader applies them, with the token bucket and the sliding window of its rate. Only
+ * one of them decides, but both count each job, so that changing the limits admits no further jobs. They run on the
+ * monotonic clock, so setting the date neither frees nor stops the tube.
  */
+import { nextStartMs, type RecentStarts, recordStarts } from '../../base/rate-window.ts'
 import type { TubeLimits } from './messages.ts'
+
+/** How long a new leader may hold a tube back for not knowing its usage. */
+const drainMsMax = 1000
+
+/** The stored usage, as JSON. The times of the starts count from `dateMs`, and `tokens` is null for a full bucket. */
+type Usage = [dateMs: number, tokens: number | null, starts: RecentStarts]
+
+/** Whether the rate is so slow that its usage must be stored. */
+export const isSlow = ({ rate, perMs, isStrict }: TubeLimits): boolean =>
+  rate > 0 && (isStrict === true ? perMs : perMs / rate) > drainMsMax
+
+export const noUsage = JSON.stringify([0, null, []] satisfies Usage)
 
 export interface LimiterOptions {
   /** The id of the row that stores the limits. */
@@ -16,11 +30,14 @@ export interface LimiterOptions {
 export class Limiter {
   readonly id: number
   readonly freed: () => void
+  /** Whether a job was charged since the usage was last written. */
+  isCharged = false
   readonly #now: () => number
   #limits: TubeLimits
   /** The tokens times `perMs`, at the time {@link #creditAt}. In this unit, whole milliseconds add whole numbers. */
   #credit = Infinity
   #creditAt = 0
+  #starts: RecentStarts = []
 
   /** The bucket starts full. */
   constructor (limits: TubeLimits, { id, now, freed }: LimiterOptions) {
@@ -36,7 +53,8 @@ export class Limiter {
 
   /** The time until the rate allows the next job, or 0 if it does now. */
   get waitMs (): number {
-    const { rate, perMs } = this.#limits
+    const { rate, perMs, isStrict } = this.#limits
+    if (isStrict === true) return nextStartMs(this.#starts, this.#limits, this.#now())
     return rate === 0 ? 0 : Math.max(0, Math.ceil((perMs - this.#creditNow) / rate))
   }
 
@@ -44,17 +62,38 @@ export class Limiter {
   change (limits: TubeLimits): void {
     const { rate, perMs } = this.#limits
     this.#setCredit(rate === 0 || limits.rate === 0 ? Infinity : this.#creditNow * limits.perMs / perMs)
+    if (limits.rate === 0) this.#starts = []
     this.#limits = limits
   }
 
   /** Takes the token of one job. */
   charge (): void {
-    if (this.#limits.rate > 0) this.#setCredit(this.#creditNow - this.#limits.perMs)
+    if (this.#limits.rate === 0) return
+    this.#setCredit(Math.max(0, this.#creditNow - this.#limits.perMs))
+    recordStarts(this.#starts, this.#limits, this.#now(), 1)
+    this.isCharged = true
   }
 
-  /** Empties the bucket. A new leader does not know what its predecessor has just spent. */
+  /** Uses the rate up. A new leader does not know what its predecessor has just spent. */
   drain (): void {
     this.#setCredit(0)
+    if (this.#limits.isStrict === true) this.#starts = [[this.#now(), this.#limits.rate]]
+  }
+
+  usage (dateMs: number): string {
+    const { rate, perMs } = this.#limits
+    if (rate === 0) return noUsage
+    const starts: RecentStarts = this.#starts.map(([at, count]) => [Math.ceil(at - this.#now()), count])
+    // The date is rounded down, and the usage must not seem older than it is.
+    return JSON.stringify([dateMs + 1, this.#creditNow / perMs, starts] satisfies Usage)
+  }
+
+  /** Continues from the {@link usage} of an earlier leader. */
+  restore (usage: string, dateMs: number): void {
+    const [writtenMs, tokens, starts] = JSON.parse(usage) as Usage
+    this.#credit = (tokens ?? Infinity) * this.#limits.perMs
+    this.#creditAt = this.#now() - Math.max(0, dateMs - writtenMs)
+    this.#starts = starts.map(([at, count]) => [this.#creditAt + at, count])
   }
 
   get #creditNow (): number {

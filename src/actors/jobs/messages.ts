@@ -39,6 +39,20 @@ export interface FromClient {
   readonly caller?: JobCaller | undefined
 }
 
+/** Identifies a call in all its attempts. protocol/jobs.ts describes the fields. */
+export interface RetryToken {
+  readonly sender: string
+  readonly sequence: number
+  readonly ageMs: number
+  readonly timeoutMs: number
+}
+/** A request that takes effect once if it has a token. The sender has checked the feature level. */
+export interface Retried {
+  readonly retry?: RetryToken | undefined
+}
+export const isRetryToken = ({ sender, sequence, ageMs, timeoutMs }: RetryToken): boolean =>
+  /^[\w-]{1,32}$/.test(sender) && sequence >= 0 && ageMs >= 0 && timeoutMs >= 0
+
 export interface NewJob {
   readonly tube: string
   /** A uint32. Lower values go first. */
@@ -58,13 +72,18 @@ export interface NewJob {
   readonly parent?: number | undefined
   /** The policy of the job's flow, `fail` by default. All jobs of a flow carry the same one. */
   readonly onChildFailure?: OnChildFailure | undefined
+  /** How long the job may stay buried before it is cancelled. It is absent rather than 0. */
+  readonly keepFailedMs?: number | undefined
+  readonly debounceId?: string | undefined
+  /** The producer's trace context. The leader drops it beyond its budget. */
+  readonly trace?: string | undefined
 }
 
 /**
  * Stores either all of the jobs or none. They may include any number of flows. The sender has checked the feature
  * level, the bounds of the options and the shape of the flows. The response is {@link JobsPut}.
  */
-export interface PutJobs extends Request {
+export interface PutJobs extends Request, Retried {
   readonly kind: 'put-jobs'
   readonly jobs: readonly NewJob[]
 }
@@ -118,6 +137,7 @@ export interface ClaimedJob {
   readonly keepsResult?: boolean | undefined
   /** `NAME@TICK`, if a schedule has put the job. */
   readonly runKey?: string | undefined
+  readonly trace?: string | undefined
   /** The bytes are borrowed. */
   readonly body: Uint8Array
 }
@@ -139,7 +159,7 @@ export interface EndClaim extends Message, FromClient {
  * | above 0 | reserved with this token |
  * | 0 | not reserved; to make it ready it must be delayed or buried |
  */
-export interface FinishJob extends Request, FromClient {
+export interface FinishJob extends Request, FromClient, Retried {
   readonly kind: 'finish-job'
   readonly id: number
   readonly token: number
@@ -152,6 +172,8 @@ export interface FinishJob extends Request, FromClient {
   readonly postpone?: boolean
   /** Why the worker releases or buries the job, in at most 256 bytes. Earlier versions ignore it. */
   readonly error?: string | undefined
+  /** The stack trace of `error`, in at most 4 KiB. */
+  readonly stack?: string | undefined
   /** The result of a job that is `deleted` with a token. A job that is not kept drops it. The bytes are borrowed. */
   readonly result?: Uint8Array | undefined
   /** Set if the worker has a result that it cannot send. The job completes as if there had been no space for it. */
@@ -161,6 +183,21 @@ export interface FinishJob extends Request, FromClient {
    * completed; any other delete of a flow's unreserved job cancels it.
    */
   readonly isLate?: boolean | undefined
+  /** Set by beanstalkd, which cannot say `isLate`. The request is late if the job's last reservation was lost. */
+  readonly mayBeLate?: boolean | undefined
+}
+/** Cancels an unfinished job in any state, and its flow as a deletion would. The response is {@link JobCancelled}. */
+export interface CancelJob extends Request, FromClient, Retried {
+  readonly kind: 'cancel-job'
+  readonly id: number
+}
+export interface JobCancelled extends Reply {
+  readonly kind: 'job-cancelled'
+  readonly errorCode: number
+  readonly errorMessage?: string | undefined
+  readonly found: 'cancelled' | 'finished' | 'unknown'
+  /** '' if the job is unknown. */
+  readonly tube: string
 }
 /** Restarts the TTR of a reservation. The response is {@link JobDone}. */
 export interface ExtendJob extends Request, FromClient {
@@ -193,6 +230,8 @@ export interface AbandonJobs extends Request {
    * each counts a crash.
    */
   readonly postpone?: boolean
+  /** Set if the worker has got the jobs, and so may still do them. */
+  readonly wasReceived?: boolean
 }
 
 /**
@@ -227,11 +266,23 @@ export interface FindJob extends Request, FromClient {
   readonly limit: number
   /** Whether the bodies are wanted. */
   readonly withBody: boolean
+  /** Selects the tube's job with this idempotency key, in any state. */
+  readonly ownId?: string | undefined
+  /** Selects by text among some of the tube's unfinished jobs, whatever `limit` is. */
+  readonly search?: SearchStep | undefined
+}
+export interface SearchStep {
+  readonly text: string
+  readonly inAnyState: boolean
+  /** The cursor of the previous response, or ''. */
+  readonly cursor: string
 }
 export interface JobFound extends Reply {
   readonly kind: 'job-found'
   readonly errorCode: number
   readonly jobs: readonly SeenJob[]
+  /** Where a search continues. It is absent at the end. */
+  readonly cursor?: string | undefined
 }
 export interface SeenJob extends Omit<ClaimedJob, 'body'> {
   readonly state: JobState
@@ -255,6 +306,10 @@ export interface SeenJob extends Omit<ClaimedJob, 'body'> {
   readonly kicks: number
   /** Why the last attempt has failed. Like the body, it is sent only on request. */
   readonly lastError?: string | undefined
+  /** It is sent only with the body of a job that is found by its id. */
+  readonly stack?: string | undefined
+  readonly debounceId?: string | undefined
+  readonly keepFailedMs?: number | undefined
   /** Like the body, it is sent only on request. The bytes are borrowed. */
   readonly progress?: Uint8Array | undefined
   readonly keepMs?: number | undefined
@@ -281,6 +336,8 @@ export interface JobStatus {
   readonly tube: string
   /** Present for a done job. */
   readonly outcome?: JobOutcome | undefined
+  /** Set if the job has ended during a wait, and is not kept. */
+  readonly isGone?: boolean | undefined
   /** Absent or empty if the job has no result. The bytes are borrowed. */
   readonly result?: Uint8Array | undefined
   readonly resultDropped?: boolean | undefined
@@ -360,19 +417,23 @@ export interface TubeLimits {
   readonly perMs: number
   readonly burst: number
   readonly attemptsMax: number
+  /** Set if no period may have more than `rate` reservations, whatever `burst` is. */
+  readonly isStrict?: boolean | undefined
 }
 /** Replaces all limits of a tube, which need not exist. {@link ListTubes} reads them. The response is a `JobDone`. */
-export interface SetLimits extends Request {
+export interface SetLimits extends Request, Retried {
   readonly kind: 'set-limits'
   readonly tube: string
   readonly limits: TubeLimits
 }
 
 /** Stops handing out the tube's jobs for `pauseMs`. The response is {@link JobDone}, with false for an unknown tube. */
-export interface PauseTube extends Request {
+export interface PauseTube extends Request, Retried {
   readonly kind: 'pause-tube'
   readonly tube: string
   readonly pauseMs: number
+  /** Set if the pause lasts until it is ended. The tube then need not exist. */
+  readonly isEndless?: boolean | undefined
 }
 
 /** Lists one tube, or up to `limit` tubes if `tube` is ''. The response is {@link TubesListed}. */
@@ -454,6 +515,7 @@ export type JobRequest =
   ClaimJobs |
   ClaimJob |
   FinishJob |
+  CancelJob |
   ExtendJob |
   AbandonJobs |
   KickJobs |
@@ -473,11 +535,12 @@ export type JobMessage = JobRequest | EndClaim | EndWait | UseTubes
 export const isRepeatable = ({ kind }: Pick<Message, 'kind'>): boolean => kind !== 'put-jobs' && kind !== 'kick-jobs'
 
 /** The fields of the response to a rejected request, apart from the error code. */
-const rejections = {
+export const rejections = {
   'put-jobs': { kind: 'jobs-put', ids: [], known: [] },
   'claim-jobs': { kind: 'jobs-claimed', jobs: [] },
   'claim-job': { kind: 'jobs-claimed', jobs: [] },
   'finish-job': { kind: 'job-done', isDone: false, isRepeated: false },
+  'cancel-job': { kind: 'job-cancelled', found: 'unknown', tube: '' },
   'extend-job': { kind: 'job-done', isDone: false, isRepeated: false },
   'abandon-jobs': { kind: 'job-done', isDone: false, isRepeated: false },
   'kick-jobs': { kind: 'jobs-kicked', count: 0 },
@@ -503,6 +566,7 @@ const kinds: ReadonlySet<string> = new Set<JobMessage['kind']>([
   'claim-jobs',
   'claim-job',
   'finish-job',
+  'cancel-job',
   'extend-job',
   'kick-jobs',
   'find-job',

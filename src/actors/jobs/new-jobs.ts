@@ -1,6 +1,6 @@
 /**
  * Stores new jobs, in one batch per turn. While a tube has a job with an idempotency key, in any state, no second job
- * with that key is put. A `put` with such a key can therefore be retried.
+ * with that key is put.
  *
  * A duplicate is reported only when the existing job has no entry in flight and leadership is confirmed, because the
  * job may have ended under another leader.
@@ -14,8 +14,9 @@ import type { Claim } from './claims.ts'
 import { putBytesMax } from './job-entries.ts'
 import { type JobNumbers, numberJobs, scopedKey } from './job-numbers.ts'
 import type { JobParts } from './job-parts.ts'
-import { optionalColumnsOf } from './job-rows.ts'
-import type { NewJob, PauseTube, PutJobs, SetLimits } from './messages.ts'
+import { optionalColumnsOf, StoredOutcome } from './job-rows.ts'
+import type { NewJob, PauseTube, PutJobs, RetryToken, SetLimits } from './messages.ts'
+import { type Receipts, wasDone } from './receipts.ts'
 import type { Results } from './results.ts'
 import type { Tubes } from './tubes.ts'
 
@@ -23,10 +24,16 @@ import type { Tubes } from './tubes.ts'
 export const atOnce = 0
 /** The approximate size of a job's entry without its body, tube and idempotency key. */
 const entryBytes = 64
+/** The trace contexts of one put must fit into a message between brokers, beside its bodies. */
+const putTracesBytesMax = 1 << 20
 const nothing: readonly never[] = []
 const noBody = new Uint8Array(0)
 /** Stands for a schedule's job in the check of the limits, which reads only whether it has an idempotency key. */
 const anyRun: NewJob = { tube: '', priority: 0, delayMs: 0, ttrMs: 0, ownId: 'any', body: noBody }
+
+/** Returns the size that a debounce id adds to a batch, including the row of its mark. */
+const debounceBytes = ({ tube, debounceId }: NewJob): number =>
+  debounceId === undefined ? 0 : 2 * (entryBytes + Buffer.byteLength(debounceId)) + Buffer.byteLength(tube)
 
 type Setting = Pick<Columns, 'state' | 'due' | 'optional'>
 
@@ -54,6 +61,7 @@ export interface NewJobsOptions extends JobParts {
   readonly limits: () => { readonly pendingRowsMax: number }
   readonly tubes: () => Tubes<Claim>
   readonly results: Results
+  readonly receipts: Receipts
   readonly respond: (put: Put, out: Outbox) => void
 }
 
@@ -86,9 +94,9 @@ export class NewJobs {
    * @param jobs      the request's jobs, or copies of them
    */
   put (request: PutJobs, hasSpace: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
-    const { replica, store, entries, confirm, state, respond, responses, jobLimits: { keysMax } } = this.#options
+    const { replica, store, entries, confirm, state, respond, responses, receipts } = this.#options
     const { rows } = store()
-    const bytes = jobs.reduce((sum, { body }) => sum + body.length, 0)
+    const bytes = jobs.reduce((sum, job) => sum + job.body.length + debounceBytes(job), 0)
     if (bytes > putBytesMax) return responses.reject(request, ErrorCode.MESSAGE_TOO_LARGE, out)
     const newTubes = this.#newTubesOf(jobs)
     const problem = !hasSpace
@@ -97,50 +105,63 @@ export class NewJobs {
       ? ErrorCode.NOT_LEADER_OR_FOLLOWER
       : this.#limitError(jobs, newTubes)
     const newKeys = this.#newKeysOf(jobs)
-    const exceedsKeys = newKeys > 0 && this.#options.tubes().keyCount + this.#keys + newKeys > keysMax
-    // A request whose jobs all exist already writes nothing, so it is not rejected.
+    const excess = this.#excessOf(jobs, newKeys)
+    // A request whose jobs all exist already stores none, so it is not rejected.
     if (
-      (problem !== ErrorCode.NONE || exceedsKeys) && jobs.some(job => job.parent === undefined && !this.#exists(job))
+      (problem !== ErrorCode.NONE || excess !== undefined) &&
+      jobs.some(job => job.parent === undefined && !this.#exists(job))
     ) {
       if (problem !== ErrorCode.NONE) return responses.reject(request, problem, out)
-      const text = `at most ${keysMax} keys may have unfinished jobs: let workers catch up, or use fewer keys`
-      return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, text)
+      return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, excess)
     }
-    const allBytes = jobs.reduce((sum, { tube, ownId }) => sum + entryBytes + tube.length + ownId.length, bytes)
+    const allBytes = jobs.reduce(
+      (sum, { tube, ownId, trace = '' }) => sum + entryBytes + tube.length + ownId.length + trace.length,
+      bytes
+    )
     const waiting = this.#waitingFor(jobs, out)
     if (waiting !== undefined) {
       // The bodies are borrowed for this turn only, so they must be copied.
-      const own = jobs.map(job => ({ ...job, body: job.body.slice() }))
+      const own = jobs.map(job => ({ ...job, body: new Uint8Array(job.body) }))
       this.#bytes += allBytes
       return waiting(() => {
         this.#bytes -= allBytes
         this.put(request, hasSpace, dateMs, out, own)
       })
     }
-    if (entries.isFull(bytes)) this.flush(dateMs, out)
+    if (entries.isFull(allBytes)) this.flush(dateMs, out)
     const numbers = numberJobs(jobs, rows, state.highestJob)
     const { ids, known, keys } = numbers
-    const newJobs = this.#write(jobs, numbers, dateMs)
+    const newJobs = this.#write(jobs, numbers, request.retry, dateMs)
     for (const key of keys) this.#waiting.set(key, [])
     const put = { request, ids, known, newJobs, newTubes, newKeys, bytes: allBytes, keys, end: 0 }
-    if (newJobs === 0) return confirm(out, () => respond(put, out))
+    const hasReceipt = request.retry !== undefined && hasSpace && replica.canAppend
+    if (hasReceipt) receipts.write(request, { ids, known })
+    else if (newJobs === 0) return confirm(out, () => respond(put, out))
     this.#add(put, 1)
     this.#ofTurn.push(put)
     out.turnEnd()
   }
 
   /** Writes the entries of the new jobs into one batch, so that no flow is stored in part. Returns their number. */
-  #write (jobs: readonly NewJob[], { ids, roots }: JobNumbers, dateMs: number): number {
-    const { entries, bodies, state } = this.#options
+  #write (jobs: readonly NewJob[], { ids, roots }: JobNumbers, retry: RetryToken | undefined, dateMs: number): number {
+    const { entries, bodies, state, receipts } = this.#options
     const before = state.highestJob
+    let bytesLeft = putTracesBytesMax
     for (let index = 0; index < jobs.length; index++) {
       const id = ids[index]!
       if (id <= state.highestJob) continue
       const job = jobs[index]!
-      const { tube, priority, delayMs, ttrMs, ownId, body, parent } = job
+      const { tube, priority, delayMs, ttrMs, ownId, body, parent, debounceId, trace } = job
       const due = delayMs > 0 ? dateMs + delayMs : atOnce
-      const optional = optionalColumnsOf(job, parent === undefined ? 0 : ids[parent]!, roots?.[index] !== undefined)
+      let optional = optionalColumnsOf(job, parent === undefined ? 0 : ids[parent]!, roots?.[index] !== undefined)
+      if (trace !== undefined && this.#storesTrace(bytesLeft -= Buffer.byteLength(trace))) {
+        optional = { ...optional, trace }
+      }
       state.highestJob = id
+      if (debounceId !== undefined && retry !== undefined && !receipts.markNewest(retry, scopedKey(tube, debounceId))) {
+        this.#writeReplaced(id, job, dateMs)
+        continue
+      }
       entries.put(
         id,
         { due, state: RowState.job, priority, attempts: 0, token: 0, idempotencyKey: ownId, ttrMs, tube, optional },
@@ -150,6 +171,33 @@ export class NewJobs {
       bodies.keep(id, body)
     }
     return state.highestJob - before
+  }
+
+  /** A debounced job that arrives after a newer one is cancelled from the start, so it needs a row only if kept. */
+  #writeReplaced (id: number, { tube, priority, ttrMs, keepMs }: NewJob, dateMs: number): void {
+    const { entries, bodies } = this.#options
+    // The cache would begin a new piece at a gap in its ids.
+    bodies.keep(id, noBody)
+    bodies.forget(id)
+    if (keepMs === undefined) return
+    const done = { due: dateMs + keepMs, state: RowState.done, optional: { keepMs, outcome: StoredOutcome.cancelled } }
+    entries.put(id, { ...done, priority, attempts: 0, token: 0, idempotencyKey: '', ttrMs, tube }, noBody, dateMs)
+  }
+
+  #storesTrace (bytesLeft: number): boolean {
+    const { rows, jobLimits } = this.#options
+    return bytesLeft >= 0 && rows().optional.textMemory('trace') < jobLimits.tracesBytesMax
+  }
+
+  /** Explains why there is no capacity for the jobs' fairness keys or debounce ids, or returns undefined. */
+  #excessOf (jobs: readonly NewJob[], newKeys: number): string | undefined {
+    const { tubes, debounces, jobLimits: { keysMax, debounceIdsMax } } = this.#options
+    if (newKeys > 0 && tubes().keyCount + this.#keys + newKeys > keysMax) {
+      return `at most ${keysMax} keys may have unfinished jobs: let workers catch up, or use fewer keys`
+    }
+    const isFull = debounces().count >= debounceIdsMax &&
+      jobs.some(({ tube, debounceId }) => debounceId !== undefined && !debounces().has(tube, debounceId))
+    return isFull ? `at most ${debounceIdsMax} debounce ids may have unfinished jobs: let workers catch up` : undefined
   }
 
   #exists ({ tube, ownId }: NewJob): boolean {
@@ -204,7 +252,8 @@ export class NewJobs {
     const { store, limits, results, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
     const { rows } = store()
     const { tubeCount, idempotencyKeysBytes } = rows.jobs!
-    const isFull = rows.count - results.expiringCount + this.#count + jobs.length > limits().pendingRowsMax ||
+    const isFull = rows.count - rows.countIn(RowState.receipt) - results.expiringCount + this.#count + jobs.length >
+        limits().pendingRowsMax ||
       (newTubes > 0 && tubeCount + this.#tubes + newTubes > tubesMax) ||
       (idempotencyKeysBytes >= idempotencyKeysBytesMax && jobs.some(({ ownId }) => ownId !== ''))
     if (isFull) return ErrorCode.POLICY_VIOLATION
@@ -222,6 +271,7 @@ export class NewJobs {
   putSetting (id: number, request: PauseTube | SetLimits, setting: Setting, dateMs: number): void {
     const columns = { priority: 0, attempts: 0, token: 0, idempotencyKey: '', ttrMs: 0, tube: request.tube, ...setting }
     this.#options.entries.put(id, columns, noBody, dateMs)
+    this.#options.receipts.write(request, wasDone)
     const counts = { newJobs: 0, newTubes: 0, newKeys: 0, bytes: 0 }
     this.#ofTurn.push({ request, ids: nothing, known: nothing, ...counts, keys: nothing, end: 0 })
   }

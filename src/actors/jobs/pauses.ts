@@ -1,20 +1,25 @@
 /**
  * Pauses tubes. Each pause is a row, so it is replicated like a job. A request gets its response after its own commit.
  */
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Claim } from './claims.ts'
 import type { JobParts } from './job-parts.ts'
 import type { PauseTube } from './messages.ts'
 import type { NewJobs } from './new-jobs.ts'
+import type { Receipts } from './receipts.ts'
 import type { Tube, Tubes } from './tubes.ts'
 
 /** Ids of pauses are above those of all jobs. */
 const firstId = 2 ** 52
+/** The due time of a pause without end. */
+export const never = 2 ** 52
 
 export interface PausesOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
   readonly newJobs: NewJobs
+  readonly receipts: Receipts
 }
 
 export class Pauses {
@@ -28,25 +33,24 @@ export class Pauses {
   }
 
   handle (request: PauseTube, out: Outbox): void {
-    const { replica, busy, tubes, entries, newJobs, confirm, dateMs, responses } = this.#options
-    const { pauseMs, tube: name } = request
+    const { replica, busy, tubes, entries, receipts, confirm, dateMs, responses } = this.#options
+    const { pauseMs, isEndless = false, tube: name } = request
     const waiting = this.#waiting.get(name)
     if (waiting !== undefined) {
       waiting.push(request)
       return
     }
-    const row = tubes().find(name)?.pause
+    const row = tubes().find(name)?.pause ?? (isEndless ? -1 : undefined)
     if (row === undefined) return responses.done(request, false, out)
     if (busy.has(row)) return busy.wait(row, () => this.handle(request, out))
     if (!replica.canAppend) return responses.fail(request, out)
     const committed = (): void => this.#respond(request, out)
     // The tube is not paused, so nothing is written. Confirm leadership, as a newer leader may have paused it.
     if (row === -1 && pauseMs <= 0) return confirm(out, committed)
-    if (row === -1) {
-      newJobs.putSetting(this.#nextId++, request, { state: RowState.pause, due: dateMs() + pauseMs }, dateMs())
-      this.#waiting.set(name, [])
-    } else if (pauseMs > 0) entries.change(row, { due: dateMs() + pauseMs }, committed)
-    else entries.end(row, 0, committed)
+    const due = isEndless ? never : dateMs() + pauseMs
+    if (row === -1) this.#create(request, due, out)
+    else if (pauseMs > 0) receipts.cover(request, () => entries.change(row, { due }, committed))
+    else receipts.cover(request, () => entries.end(row, 0, committed))
     out.turnEnd()
   }
 
@@ -78,6 +82,16 @@ export class Pauses {
 
   stop (): void {
     this.#waiting.clear()
+  }
+
+  #create (request: PauseTube, due: number, out: Outbox): void {
+    const { rows, newJobs, responses, dateMs, jobLimits: { pausedTubesMax } } = this.#options
+    if (due === never && rows().countIn(RowState.pause) + this.#waiting.size >= pausedTubesMax) {
+      const text = `at most ${pausedTubesMax} tubes may be paused: resume those that are no longer used`
+      return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, text)
+    }
+    newJobs.putSetting(this.#nextId++, request, { state: RowState.pause, due }, dateMs())
+    this.#waiting.set(request.tube, [])
   }
 
   #respond (request: PauseTube, out: Outbox): void {

@@ -6,10 +6,12 @@ import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Cancellations } from './cancellations.ts'
 import type { Claim, Claims } from './claims.ts'
+import type { FlowCancels } from './flow-cancels.ts'
 import type { JobParts } from './job-parts.ts'
 import type { JobViews } from './job-views.ts'
 import type { LimitRows } from './limit-rows.ts'
 import type { Pauses } from './pauses.ts'
+import type { Receipts } from './receipts.ts'
 import type { Results } from './results.ts'
 import type { Tube, Tubes } from './tubes.ts'
 import type { Waiters } from './waiters.ts'
@@ -25,6 +27,8 @@ export interface PlacementOptions extends JobParts {
   readonly results: Results
   readonly waiters: Waiters
   readonly cancellations: Cancellations
+  readonly flowCancels: FlowCancels
+  readonly receipts: Receipts
   readonly limitRows: LimitRows
 }
 
@@ -104,6 +108,9 @@ export class Placement {
       case RowState.limits:
         this.#options.limitRows.place(row, !this.#isComplete, out)
         return undefined
+      case RowState.receipt:
+        this.#options.receipts.place(row)
+        return undefined
       case RowState.pause:
         tubes().put(row, dateMs())
         pauses.seen(rows.id(row))
@@ -126,13 +133,15 @@ export class Placement {
   }
 
   #placeJob (row: number): Tube<Claim> {
-    const { flows, tubes, waiters, dateMs } = this.#options
+    const { flows, debounces, flowCancels, tubes, waiters, dateMs } = this.#options
     flows().update(row)
+    debounces().update(row)
+    flowCancels.placed(row)
     waiters.placed(row)
     return tubes().put(row, dateMs())
   }
 
-  /** Places a job again whose row is unchanged, because its parent or a child has changed. */
+  /** Places a job again whose row is unchanged, because a job that it depends on has changed. */
   refresh (row: number): void {
     const { rows, busy, results } = this.#options
     if (rows().state(row) === RowState.done) results.place(row)
@@ -154,13 +163,15 @@ export class Placement {
 
   /** Called when a row was removed. */
   ended (row: number, id: number, out: Outbox): void {
-    const { reservations, progress, claims, flows, results } = this.#options
+    const { reservations, progress, claims, flows, debounces, flowCancels, results } = this.#options
     const tubes = this.#options.tubes()
     this.#out = out
     reservations.end(row)
     progress.delete(row)
     results.end(row)
     flows().end(row)
+    debounces().end(id)
+    flowCancels.expiring.delete(row)
     const tube = tubes.end(row)
     if (tube === undefined) return this.#options.limitRows.ended(id, out)
     if (tube.pause === row) {
@@ -176,23 +187,28 @@ export class Placement {
   canMove (row: number): boolean {
     if (!this.#isComplete) return this.#placedEnd === 0
     const state = this.#options.rows().state(row)
-    if (state === RowState.limits || state === RowState.schedule) return true
+    if (state === RowState.limits || state === RowState.schedule || state === RowState.receipt) return true
     return this.#options.tubes().isInOrder(row) && !this.#options.views.isReading
   }
 
   /** Called when the store has moved a row to another number. `from` is now free. */
   moved (from: number, to: number): void {
     if (!this.#isComplete) return
-    const { tubes, flows, results } = this.#options
+    const { tubes, flows, results, flowCancels, receipts } = this.#options
     tubes().move(from, to)
     flows().move(from, to)
     results.move(from, to)
+    flowCancels.expiring.move(from, to)
+    receipts.expiring.move(from, to)
   }
 
   /** Called when the store uses fewer row numbers than before. */
   shrunk (): void {
     if (!this.#isComplete) return
-    this.#options.tubes().resize()
-    this.#options.results.shrink()
+    const { rows, tubes, results, flowCancels, receipts } = this.#options
+    tubes().resize()
+    results.shrink()
+    flowCancels.expiring.shrink(rows().end)
+    receipts.expiring.shrink(rows().end)
   }
 }

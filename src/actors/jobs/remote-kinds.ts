@@ -15,9 +15,10 @@ import { isTubeName, jobBounds } from '../../base/domain/job-bounds.ts'
 import { problemOfJobs } from '../../base/domain/job-options.ts'
 import { remoteKind as kind } from '../../replica/remote-kind.ts'
 import type { RemoteKind, RemoteKinds } from '../../replica/link-messages.ts'
-import { idempotencyKeyBytesMax, ttrMsMax } from './messages.ts'
+import { idempotencyKeyBytesMax, isRetryToken, ttrMsMax } from './messages.ts'
 import type {
   AbandonJobs,
+  CancelJob,
   ChildrenListed,
   ClaimedJob,
   ClaimJob,
@@ -29,6 +30,7 @@ import type {
   FindStatuses,
   FinishJob,
   JobCaller,
+  JobCancelled,
   JobDone,
   JobFound,
   JobMessage,
@@ -47,6 +49,8 @@ import type {
   OnChildFailure,
   PauseTube,
   PutJobs,
+  RetryToken,
+  SearchStep,
   SeenJob,
   SetLimits,
   TubeCounts,
@@ -56,7 +60,16 @@ import type {
   WaitJobs
 } from './messages.ts'
 
-type RemoteReply = JobsPut | JobsClaimed | JobDone | JobsKicked | JobFound | TubesListed | JobStatuses | ChildrenListed
+type RemoteReply =
+  JobsPut |
+  JobsClaimed |
+  JobDone |
+  JobCancelled |
+  JobsKicked |
+  JobFound |
+  TubesListed |
+  JobStatuses |
+  ChildrenListed
 
 /** No real request has a longer list, so a longer one is treated as malformed. */
 const listMax = 1_000_000
@@ -83,6 +96,10 @@ const isKey: Guard<string> = (value): value is string =>
   typeof value === 'string' && value !== '' && Buffer.byteLength(value) <= jobBounds.keyBytesMax
 const mayBytesUpTo = (bytesMax: number): Guard<Uint8Array | undefined> =>
   optional((value): value is Uint8Array => isBytes(value) && value.length <= bytesMax)
+const mayTextUpTo = (bytesMax: number): Guard<string | undefined> =>
+  optional((value): value is string => isText(value) && Buffer.byteLength(value) <= bytesMax)
+const hasRetryFields = objectOf<RetryToken>({ sender: isText, sequence: isCount, ageMs: isCount, timeoutMs: isCount })
+const retry = optional((value): value is RetryToken => hasRetryFields(value) && isRetryToken(value))
 const ids = listOf(isCount, listMax)
 const caller = optional(objectOf<JobCaller>({ principal: isText, host: isText, listener: isText }))
 
@@ -96,7 +113,10 @@ const newJob: Guard<NewJob> = objectOf<NewJob>({
   key: optional(isKey),
   keepMs: optional(isId),
   parent: mayCount,
-  onChildFailure: mayPolicy
+  onChildFailure: mayPolicy,
+  keepFailedMs: optional(isId),
+  debounceId: mayText,
+  trace: mayTextUpTo(jobBounds.traceBytesMax)
 })
 const areJobs = listOf(newJob, listMax)
 const newJobs: Guard<readonly NewJob[]> = (value): value is readonly NewJob[] =>
@@ -111,6 +131,7 @@ const described = {
   key: mayText,
   keepsResult: mayFlag,
   runKey: mayText,
+  trace: mayText,
   body: isBytes
 }
 const claimedJob = objectOf<ClaimedJob>(described)
@@ -126,6 +147,9 @@ const seenJob = objectOf<SeenJob>({
   buries: isCount,
   kicks: isCount,
   lastError: mayText,
+  stack: mayText,
+  debounceId: mayText,
+  keepFailedMs: mayCount,
   progress: mayBytes,
   keepMs: mayCount,
   parent: mayCount,
@@ -143,6 +167,7 @@ const statuses = {
       state: (value): value is JobStatus['state'] => value === 'unknown' || isState(value),
       tube: isTubeOrNone,
       outcome: mayOutcome,
+      isGone: mayFlag,
       result: mayBytes,
       resultDropped: mayFlag,
       progress: mayBytes,
@@ -158,7 +183,8 @@ const tubeLimits = objectOf<TubeLimits>({
   rate: isCount,
   perMs: isCount,
   burst: isCount,
-  attemptsMax: isCount
+  attemptsMax: isCount,
+  isStrict: mayFlag
 })
 const tubeCounts = objectOf<TubeCounts>({
   name: isTube,
@@ -191,7 +217,7 @@ const tubeUse: Guard<readonly [string, number, number]> = (value): value is read
   Array.isArray(value) && value.length === 3 && isTube(value[0]) && isCount(value[1]) && isCount(value[2])
 
 const kinds: Readonly<Record<JobMessage['kind'] | RemoteReply['kind'], RemoteKind>> = {
-  'put-jobs': kind<PutJobs>({ jobs: newJobs }, 'jobs-put'),
+  'put-jobs': kind<PutJobs>({ jobs: newJobs, retry }, 'jobs-put'),
   'claim-jobs': kind<ClaimJobs>(
     { tubes: listOf(isTube, listMax), limit: isId, token: isId, waitMs: isAmount, caller },
     'jobs-claimed'
@@ -208,8 +234,12 @@ const kinds: Readonly<Record<JobMessage['kind'] | RemoteReply['kind'], RemoteKin
     result: mayBytesUpTo(jobBounds.resultBytesMax),
     resultDropped: mayFlag,
     isLate: mayFlag,
+    mayBeLate: mayFlag,
+    stack: mayTextUpTo(jobBounds.stackBytesMax),
+    retry,
     caller
   }, 'job-done'),
+  'cancel-job': kind<CancelJob>({ id: isCount, retry, caller }, 'job-cancelled'),
   'extend-job': kind<ExtendJob>({
     id: isCount,
     token: isCount,
@@ -218,10 +248,19 @@ const kinds: Readonly<Record<JobMessage['kind'] | RemoteReply['kind'], RemoteKin
   }, 'job-done'),
   'kick-jobs': kind<KickJobs>({ tube: isTube, limit: isCount }, 'jobs-kicked'),
   'find-job': kind<FindJob>(
-    { id: isCount, tube: isTubeOrNone, state: isState, limit: isId, withBody: isBoolean, caller },
+    {
+      id: isCount,
+      tube: isTubeOrNone,
+      state: isState,
+      limit: isId,
+      withBody: isBoolean,
+      ownId: mayText,
+      search: optional(objectOf<SearchStep>({ text: isText, inAnyState: isBoolean, cursor: isText })),
+      caller
+    },
     'job-found'
   ),
-  'pause-tube': kind<PauseTube>({ tube: isTube, pauseMs: isAmount }, 'job-done'),
+  'pause-tube': kind<PauseTube>({ tube: isTube, pauseMs: isAmount, isEndless: mayFlag, retry }, 'job-done'),
   'list-tubes': kind<ListTubes>({ tube: isTubeOrNone, limit: isCount, caller }, 'tubes-listed'),
   'find-statuses': kind<FindStatuses>({ ids, caller }, 'job-statuses'),
   'list-children': kind<ListChildren>({ parents: ids, after: isCount, limit: isId, caller }, 'children-listed'),
@@ -229,10 +268,13 @@ const kinds: Readonly<Record<JobMessage['kind'] | RemoteReply['kind'], RemoteKin
     { token: isId, isNew: isBoolean, remove: ids, add: ids, waitMs: isAmount, caller },
     'job-statuses'
   ),
-  'set-limits': kind<SetLimits>({ tube: isTube, limits: tubeLimits }, 'job-done'),
+  'set-limits': kind<SetLimits>({ tube: isTube, limits: tubeLimits, retry }, 'job-done'),
   'end-wait': kind<EndWait>({ token: isId, caller }),
   'end-claim': kind<EndClaim>({ token: isId, isAbandoned: mayFlag, caller }),
-  'abandon-jobs': kind<AbandonJobs>({ tokens: listOf(isId, listMax), postpone: mayFlag }, 'job-done'),
+  'abandon-jobs': kind<AbandonJobs>(
+    { tokens: listOf(isId, listMax), postpone: mayFlag, wasReceived: mayFlag },
+    'job-done'
+  ),
   'use-tubes': kind<UseTubes>({ from: integerOf<ActorId>(0), tubes: listOf(tubeUse, listMax) }),
 
   'jobs-put': kind<JobsPut>({ errorCode: isErrorCode, errorMessage: mayText, ids, known: listOf(isCount, listMax) }),
@@ -243,8 +285,14 @@ const kinds: Readonly<Record<JobMessage['kind'] | RemoteReply['kind'], RemoteKin
     isDone: isBoolean,
     isRepeated: isBoolean
   }),
+  'job-cancelled': kind<JobCancelled>({
+    errorCode: isErrorCode,
+    errorMessage: mayText,
+    found: oneOf('cancelled', 'finished', 'unknown'),
+    tube: isTubeOrNone
+  }),
   'jobs-kicked': kind<JobsKicked>({ errorCode: isErrorCode, count: isCount }),
-  'job-found': kind<JobFound>({ errorCode: isErrorCode, jobs: listOf(seenJob, listMax) }),
+  'job-found': kind<JobFound>({ errorCode: isErrorCode, jobs: listOf(seenJob, listMax), cursor: mayText }),
   'job-statuses': kind<JobStatuses>(statuses),
   'children-listed': kind<ChildrenListed>({ ...statuses, counts: listOf(isCount, listMax) }),
   'tubes-listed': kind<TubesListed>({ errorCode: isErrorCode, tubes: listOf(tubeCounts, listMax), omitted: isCount })

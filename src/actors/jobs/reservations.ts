@@ -5,11 +5,16 @@
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
 
+/**
+ * Why a worker is gone. A job gets its attempt back if the worker never got it (`postponed`), or if the worker's broker
+ * has stopped (`interrupted`).
+ */
+export type Abandonment = 'lost' | 'postponed' | 'interrupted'
+
 export interface Reservation extends HeapItem {
   readonly row: number
   readonly token: number
-  /** Set if the worker is gone. With `postponed`, the job is not at fault and gets its attempt back. */
-  abandoned: 'lost' | 'postponed' | undefined
+  abandoned: Abandonment | undefined
 }
 
 const none: readonly Reservation[] = []
@@ -61,9 +66,9 @@ export class Reservations {
   }
 
   /** Expires the reservations of a claim immediately. */
-  abandon (token: number, how: 'lost' | 'postponed'): void {
+  abandon (token: number, how: Abandonment): void {
     for (const reservation of this.with(token)) {
-      if (reservation.abandoned !== 'postponed') reservation.abandoned = how
+      if ((reservation.abandoned ?? 'lost') === 'lost') reservation.abandoned = how
       this.extend(reservation, -Infinity)
     }
   }

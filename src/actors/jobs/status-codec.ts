@@ -11,12 +11,13 @@ const noBytes = new Uint8Array(0)
 
 /**
  * A page is `correlation u32 | error code i32 | has more i32 | jobs`, and a job is
- * `id f64 | state, outcome, result dropped i32 | tube | last error | result | progress`. Empty bytes count as absent.
+ * `id f64 | state, outcome, result dropped, is gone i32 | tube | last error | result | progress`.
+ * Empty bytes count as absent.
  */
 function pageBytes ({ jobs }: Page): number {
   let bytes = 16
   for (const { tube, lastError, result = noBytes, progress = noBytes } of jobs) {
-    bytes += 28 + textBytes(tube) + textBytes(lastError ?? null) + result.length + progress.length
+    bytes += 32 + textBytes(tube) + textBytes(lastError ?? null) + result.length + progress.length
   }
   return bytes
 }
@@ -26,11 +27,14 @@ function putPage (fields: Fields, { correlation, errorCode, hasMore, jobs }: Pag
   fields.putInt32(errorCode)
   fields.putInt32(hasMore ? 1 : 0)
   fields.putInt32(jobs.length)
-  for (const { id, state, outcome, resultDropped, tube, lastError, result = noBytes, progress = noBytes } of jobs) {
+  for (
+    const { id, state, outcome, resultDropped, isGone, tube, lastError, result = noBytes, progress = noBytes } of jobs
+  ) {
     fields.putFloat64(id)
     fields.putInt32(states.indexOf(state))
     fields.putInt32(outcomes.indexOf(outcome))
     fields.putInt32(resultDropped === true ? 1 : 0)
+    fields.putInt32(isGone === true ? 1 : 0)
     fields.putText(tube)
     fields.putText(lastError ?? null)
     fields.putBytes(result)
@@ -49,6 +53,7 @@ const readPage = (fields: Fields): Page => ({
     state: states[fields.int32()]!,
     outcome: outcomes[fields.int32()],
     resultDropped: fields.int32() !== 0,
+    isGone: fields.int32() !== 0,
     tube: fields.text()!,
     lastError: fields.text() ?? undefined,
     result: unlessEmpty(fields.bytes()),

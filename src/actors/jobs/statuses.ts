@@ -67,9 +67,15 @@ export class Statuses {
 
   /** Returns the row of a job, or -1 if it does not exist, has expired, or the client may not read it. */
   find (request: StatusRequest, id: number): number {
-    const rows = this.#options.rows()
-    const row = findJob(rows, id)
-    return row === -1 || this.#options.results.isExpired(row) || !this.mayRead(request, rows.jobs!.tube(row)) ? -1 : row
+    const row = this.rowOf(id)
+    return row === -1 || !this.mayRead(request, this.#options.rows().jobs!.tube(row)) ? -1 : row
+  }
+
+  /** Returns the row of a job, or -1 if it does not exist or only waits for its removal. */
+  rowOf (id: number): number {
+    const { rows, results, debounces } = this.#options
+    const row = findJob(rows(), id)
+    return row === -1 || results.isExpired(row) || (debounces().isReplaced(row) && !results.keeps(row)) ? -1 : row
   }
 
   mayRead (request: StatusRequest, tube: string): boolean {
@@ -82,11 +88,13 @@ export class Statuses {
   }
 
   stateOf (row: number): JobState {
-    const { rows, flows, dateMs } = this.#options
+    const { rows, flows, debounces, dateMs } = this.#options
     const state = rows().state(row)
     if (state === RowState.done) return 'done'
     if (state === RowState.reserved) return 'reserved'
-    return flows().heldAs(row) ??
+    const held = flows().heldAs(row) ?? debounces().heldAs(row)
+    if (held === 'replaced') return 'done'
+    return held ??
       (state === RowState.buried ? 'buried' : rows().due(row) > dateMs() ? 'delayed' : 'ready')
   }
 
@@ -111,6 +119,8 @@ export class Statuses {
     }
     if (state === 'reserved') status.progress = progress.of(row)
     if (state !== 'done') return page.add(status)
+    if (request.kind === 'wait-jobs' && !results.keeps(row)) status.isGone = true
+    if (this.#options.debounces().isReplaced(row)) return page.add({ ...status, outcome: 'cancelled' })
     const resultBytes = results.sizeOf(row)
     status.outcome = outcomeOf(rows, row)
     if (resultBytes > 0) status.result = results.cached(row)

@@ -38,7 +38,9 @@ const StatusInTube = {
   blocked: 6,
   failed: 7,
   done: 8,
-  reserved: 9
+  reserved: 9,
+  /** It is in no heap and no count, see debounces.ts. */
+  replaced: 10
 } as const
 /** A flag that is added to a job's status while the job is out of its heap, because a change to it is in flight. */
 const picked = 16
@@ -53,7 +55,7 @@ const isReady = (status: number): boolean =>
 export type JobCounts = Readonly<Record<JobState | 'urgent', number>>
 
 /** A count for each {@link StatusInTube}. A plain array, as a typed one costs three times the memory. */
-const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0]
+const noCounts = (): number[] => [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]
 
 function countsOf (byStatus: readonly number[]): JobCounts {
   const [, , plain = 0, urgent = 0, delayed = 0, buried = 0, blocked = 0, failed = 0, done = 0, reserved = 0] = byStatus
@@ -168,8 +170,8 @@ export class Tube<Waiter> implements HeapItem {
 }
 
 export interface TubesOptions {
-  /** The state in which a flow holds back a job that is not reserved or buried. Put the job again when it changes. */
-  readonly heldAs?: (row: number) => 'blocked' | 'failed' | undefined
+  /** The state in which other jobs hold back one that is not reserved or buried. Put it again when that changes. */
+  readonly heldAs?: (row: number) => 'blocked' | 'failed' | 'replaced' | undefined
 }
 
 export class Tubes<Waiter> {
@@ -263,7 +265,16 @@ export class Tubes<Waiter> {
 
   /** Whether an unreserved job may be reserved by its id. A pause does not prevent that, as in beanstalkd. */
   canTake (row: number): boolean {
-    return this.#heldAs?.(row) === undefined && this.#tube(row).limitOn(row) === undefined
+    return !this.isHeld(row) && this.#tube(row).limitOn(row) === undefined
+  }
+
+  /** Whether other jobs keep an unreserved job from running. */
+  isHeld (row: number): boolean {
+    return this.#heldAs?.(row) !== undefined
+  }
+
+  limiterOf (row: number): Limiter | undefined {
+    return this.#tube(row).limiter
   }
 
   /** Picks a job for a claim. It counts against the tube's limits from now on. */

@@ -119,7 +119,7 @@ export class Waiters {
   /** Called when a job's row is gone. */
   removed (id: number, tube: string, outcome: JobOutcome, resultDropped = false): void {
     if (this.#idCount === 0) return
-    const status: JobStatus = { id, state: 'done', tube, outcome, ...resultDropped && { resultDropped } }
+    const status: JobStatus = { id, state: 'done', tube, outcome, isGone: true, ...resultDropped && { resultDropped } }
     for (const wait of this.#byJob.get(id) ?? []) this.#settle(wait, id, status)
   }
 

@@ -30,6 +30,7 @@ export function statusOf (rows: Rows, row: number, state = rows.state(row)): Pen
     case RowState.pause:
     case RowState.done:
     case RowState.limits:
+    case RowState.receipt:
       return undefined
   }
 }

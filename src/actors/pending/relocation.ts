@@ -169,6 +169,8 @@ export class Relocation {
       if (packed !== undefined) packs.add(`${segment}/${position}`)
       codec = packed?.codec ?? codec
       bytes += table.bodyBytes(row) + this.#entryBytes
+      // The first estimate knows nothing of stack traces, which would make the batch too large to replicate.
+      bytes += table.optional.text(row, 'stack').length
     }
     if (rows.length === 0) return this.#resume(store, pauseMs, out)
     this.#reading = { rows, bodies: [], bytes, codec }

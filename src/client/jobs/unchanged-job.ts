@@ -8,6 +8,9 @@ export function whyUnchanged (id: number, job: SeenJob | undefined, token: numbe
   if (job.state === 'done') {
     return `job ${id} has already ${job.outcome === 'cancelled' ? 'been cancelled' : job.outcome}`
   }
+  if (job.state === 'blocked' && job.debounceId !== '') {
+    return `job ${id} waits for the running job with its debounce id`
+  }
   if (job.state === 'blocked') return `job ${id} waits for its children`
   if (job.state === 'failed') return `job ${id} waits for a buried descendant, which must be kicked`
   if (job.state !== 'reserved') {

@@ -128,8 +128,8 @@ export class Client implements JobRequester {
     this.#queue.eachOpen(({ name, token }) => {
       if (isClaim(name)) claims.push(token)
     })
-    this.#abandon(claims, true)
-    this.#abandon(this.#reservations.tokens(), isShutdown)
+    this.#abandon(claims, false)
+    this.#abandon(this.#reservations.tokens(), true)
     const { tubes, metrics: row } = this.#host
     tubes.change(this.#referenced, -1, 0)
     for (const tube of this.#watched) tubes.change(tube, 0, -1)
@@ -346,7 +346,8 @@ export class Client implements JobRequester {
       token: open.reservation?.token ?? 0,
       to,
       delayMs,
-      priority
+      priority,
+      mayBeLate: true
     }, 0)
   }
 
@@ -545,7 +546,7 @@ export class Client implements JobRequester {
   #claimed (part: number, open: OpenCommand, job: ClaimedJob | undefined): void {
     const { now } = this.#host.port
     if (job !== undefined) {
-      if (this.#hasLeft) this.#abandon([open.token], true)
+      if (this.#hasLeft) this.#abandon([open.token], false)
       else this.#reservations.add(job.id, open.token, job.ttrMs, now)
       this.#queue.write(part).job(words.reserved, job.id, job.body)
       this.#close(part)
@@ -561,15 +562,18 @@ export class Client implements JobRequester {
    * restores the reservation that it may have ended.
    */
   #recover ({ name, token, reservation }: OpenCommand): void {
-    if (isClaim(name)) this.#abandon([token], true)
+    if (isClaim(name)) this.#abandon([token], false)
     else if (reservation !== undefined && name !== 'touch') {
-      if (this.#hasLeft) this.#abandon([reservation.token], this.#isShutdown)
+      if (this.#hasLeft) this.#abandon([reservation.token], true)
       else this.#reservations.restore(reservation)
     }
   }
 
-  #abandon (tokens: readonly number[], postpone: boolean): void {
-    if (tokens.length > 0) this.#host.port.ask(ignoreReply, 0, { kind: 'abandon-jobs', tokens, postpone }, 0)
+  #abandon (tokens: readonly number[], wasReceived: boolean): void {
+    const postpone = !wasReceived || this.#isShutdown
+    if (tokens.length > 0) {
+      this.#host.port.ask(ignoreReply, 0, { kind: 'abandon-jobs', tokens, postpone, wasReceived }, 0)
+    }
   }
 
   #respond (part: number, response: Uint8Array): void {

@@ -37,6 +37,7 @@ import { handleHalfCheck } from './requests/half-check.ts'
 import { handleHalfState } from './requests/halves.ts'
 import { handleJobChildren, handleJobWait } from './requests/job-statuses.ts'
 import {
+  handleJobCancel,
   handleJobFind,
   handleJobFinish,
   handleJobLimits,
@@ -170,6 +171,7 @@ export const routes: Routes = {
   jobWait: handleJobWait,
   jobLimits: handleJobLimits,
   jobChildren: handleJobChildren,
+  jobCancel: handleJobCancel,
   scheduleSet: handleScheduleSet,
   scheduleDelete: handleScheduleDelete,
   scheduleList: handleScheduleList,

@@ -24,7 +24,10 @@ const job = { tube: 'Grüße €', priority: 2 ** 32 - 1, ttrMs: 2 ** 32 - 1 }
 
 const callers = [undefined, { principal: 'User:Zoë', host: '::1', listener: 'default' }]
 
+const retry = { sender: 'abc', sequence: 2 ** 40, ageMs: 5, timeoutMs: 30_000 }
+
 const absent = {
+  isGone: false,
   outcome: undefined,
   result: undefined,
   resultDropped: false,
@@ -42,16 +45,17 @@ const statuses: JobStatuses['jobs'] = [
     outcome: 'completed',
     result: Uint8Array.of(2, 3)
   },
-  { ...absent, id: 4, state: 'done', tube: 'a', outcome: 'cancelled', resultDropped: true }
+  { ...absent, id: 4, state: 'done', tube: 'a', outcome: 'cancelled', resultDropped: true, isGone: true }
 ]
 
 const messages: readonly Hot[] = [
   { kind: 'job-statuses', ...responded, jobs: statuses, hasMore: true },
   { kind: 'children-listed', ...responded, jobs: statuses, counts: [3, 0, 1], hasMore: false },
-  { kind: 'put-jobs', ...requested, jobs: [] },
+  { kind: 'put-jobs', ...requested, jobs: [], retry: undefined },
   {
     kind: 'put-jobs',
     ...requested,
+    retry,
     jobs: sizes.map(size => ({
       ...job,
       delayMs: (2 ** 32 - 1) * 1000,
@@ -62,9 +66,26 @@ const messages: readonly Hot[] = [
   {
     kind: 'put-jobs',
     ...requested,
+    retry,
     jobs: [
-      { key: 'Zoë', keepMs: undefined, parent: 1, onChildFailure: 'run' as const },
-      { key: undefined, keepMs: 604_800_000, parent: undefined, onChildFailure: undefined }
+      {
+        key: 'Zoë',
+        keepMs: undefined,
+        parent: 1,
+        onChildFailure: 'run' as const,
+        keepFailedMs: 2 ** 34,
+        debounceId: undefined,
+        trace: undefined
+      },
+      {
+        key: undefined,
+        keepMs: 604_800_000,
+        parent: undefined,
+        onChildFailure: undefined,
+        keepFailedMs: undefined,
+        debounceId: 'Tür',
+        trace: '00-ab'
+      }
     ].map(options => ({ ...job, ...options, delayMs: 0, ownId: '', body: new Uint8Array(2) }))
   },
   { kind: 'jobs-put', ...responded, errorMessage: 'too many keys', ids: [], known: [] },
@@ -88,6 +109,7 @@ const messages: readonly Hot[] = [
       attempts: 3,
       crashes: 2,
       keepsResult: size === 1,
+      trace: size === 0 ? '00-ab' : undefined,
       runKey: size === 1 ? 'Bücher@1700000000000' : undefined,
       key: size === 0 ? undefined : 'Zoë',
       body: new Uint8Array(size).fill(9)
@@ -105,6 +127,9 @@ const messages: readonly Hot[] = [
     error: to === 'deleted' ? undefined : 'Error: größer',
     result: to === 'ready' ? undefined : Uint8Array.of(1, 2, 3),
     resultDropped: to === 'buried',
+    stack: to === 'buried' ? 'at größer' : undefined,
+    retry: to === 'deleted' ? undefined : retry,
+    mayBeLate: to === 'ready',
     isLate: to === 'deleted',
     caller
   }))),

@@ -867,6 +867,14 @@ export const requests: readonly GoldenRequest[] = [
       02 74 00000001 00000002 00000003 000003e8 00000004 00000005 00`)
   },
   {
+    api: apis.jobCancel,
+    version: 0,
+    correlationId: 36,
+    clientId: 'a',
+    message: { id: 9 },
+    frame: frame('271a 0000 00000024 0001 61 00 0000000000000009 00')
+  },
+  {
     api: apis.jobChildren,
     version: 0,
     correlationId: 35,
@@ -2123,6 +2131,13 @@ export const responses: readonly GoldenResponse[] = [
     correlationId: 34,
     message: { errorCode: 42, errorMessage: 'e' },
     frame: frame('00000022 00 00000000 002a 02 65 00')
+  },
+  {
+    api: apis.jobCancel,
+    version: 0,
+    correlationId: 36,
+    message: { errorCode: 0, found: 1, tube: 't' },
+    frame: frame('00000024 00 00000000 0000 00 01 02 74 00')
   },
   {
     api: apis.jobChildren,

@@ -112,6 +112,14 @@ const jobCases = [
     },
     kick: { needs: ['Tube Alter'], prepare, request: ({ jobId }) => ({ jobs: [{ id: jobId!, to: 1 }] }), shows: isDone }
   }),
+  ...casesOf('jobCancel', {
+    'a job': {
+      needs: ['Tube Delete'],
+      prepare,
+      request: ({ jobId }) => ({ id: jobId! }),
+      shows: ({ found }) => found === 1
+    }
+  }),
   ...casesOf('jobTubes', {
     all: {
       needs: ['Tube Describe'],

@@ -1,10 +1,11 @@
 /** How the handlers of the job APIs reach the leader of `__jobs`, which must be on this broker. */
 import { noActor, type TopicsCreated } from '../../../actors/controller/messages.ts'
-import { isRepeatable, type JobCaller } from '../../../actors/jobs/messages.ts'
+import { isRepeatable, isRetryToken, type JobCaller, type RetryToken } from '../../../actors/jobs/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { ActorId } from '../../../base/domain/ids.ts'
 import { isInternal, jobsTopic } from '../../../base/domain/internal-topics.ts'
-import { jobLevelProblem } from '../../../protocol/jobs.ts'
+import { jobControlLevel } from '../../../base/versions.ts'
+import { controlLevelProblem, jobLevelProblem } from '../../../protocol/jobs.ts'
 import type { Reply } from '../../../runtime/actor.ts'
 import type { ActorRequest } from '../../gateway/actor-request.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -94,6 +95,20 @@ export function rejectsForLevel (exchange: Exchange, { metadata }: RequestContex
   const problem = jobLevelProblem(metadata.cluster.featureLevel)
   return problem !== undefined && reject(exchange, ErrorCode.UNSUPPORTED_VERSION, problem)
 }
+
+/** The same for the control of jobs. */
+export function rejectsControl (exchange: Exchange, { metadata }: RequestContext): boolean {
+  const problem = controlLevelProblem(metadata.cluster.featureLevel)
+  return problem !== undefined && reject(exchange, ErrorCode.UNSUPPORTED_VERSION, problem)
+}
+
+export const hasControl = ({ metadata }: RequestContext): boolean => metadata.cluster.featureLevel >= jobControlLevel
+
+export const isValidRetry = (retry: RetryToken | null): boolean => retry === null || isRetryToken(retry)
+
+/** Drops a retry token while the cluster cannot store it, as an older broker would. */
+export const retryOf = (retry: RetryToken | null, context: RequestContext): RetryToken | undefined =>
+  retry !== null && hasControl(context) ? retry : undefined
 
 /** Copies borrowed bytes. Small copies come from the pool of Buffer, which is cheaper than an ArrayBuffer each. */
 export const copyOf = (bytes: Uint8Array): Uint8Array => Buffer.from(bytes)

@@ -74,6 +74,7 @@ const statusOf = (job: JobStatus): WriteOf<typeof jobStatus> => ({
   outcome: jobOutcomes.indexOf(job.outcome),
   result: job.result && copyOf(job.result),
   resultDropped: job.resultDropped,
+  isGone: job.isGone,
   progress: job.progress && copyOf(job.progress),
   lastError: job.lastError
 })

@@ -6,6 +6,7 @@ import {
   earlierState,
   idempotencyKeyBytesMax,
   ttrMsMax,
+  type JobCancelled,
   type JobDone,
   type JobFound,
   type JobsKicked,
@@ -16,9 +17,11 @@ import {
 } from '../../../actors/jobs/messages.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { isTubeName, jobBounds } from '../../../base/domain/job-bounds.ts'
-import { problemOfJobs } from '../../../base/domain/job-options.ts'
+import { hasControlOptions, problemOfJobs } from '../../../base/domain/job-options.ts'
+import { searchBounds } from '../../../base/domain/job-search.ts'
 import { cutText } from '../../../base/text/cut.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
+import type { jobCancel } from '../../../protocol/apis/job-cancel.ts'
 import type { jobFind } from '../../../protocol/apis/job-find.ts'
 import type { jobFinish } from '../../../protocol/apis/job-finish.ts'
 import type { jobLimits } from '../../../protocol/apis/job-limits.ts'
@@ -26,6 +29,7 @@ import type { jobPut } from '../../../protocol/apis/job-put.ts'
 import type { jobReserve } from '../../../protocol/apis/job-reserve.ts'
 import type { jobTubes } from '../../../protocol/apis/job-tubes.ts'
 import {
+  cancellations,
   childFailurePolicies,
   finishActions,
   jobOutcomes,
@@ -43,38 +47,51 @@ import {
   callerOf,
   copyOf,
   deadlineMs,
+  hasControl,
+  isValidRetry,
   leaderFor,
   leaderOf,
   reject,
+  rejectsControl,
   rejectsForLevel,
+  retryOf,
   waitMsMax
 } from './job-leader.ts'
 import { undeliverableCode } from './undeliverable.ts'
 
 const tubesMax = 100_000
+/** The longest period of a rate whose usage need not survive a change of leader. */
+const unrecordedPeriodMsMax = 60_000
 
 export function handleJobPut (
   exchange: Exchange,
-  { jobs: requested }: RequestOf<typeof jobPut>,
+  { jobs: requested, retry }: RequestOf<typeof jobPut>,
   context: RequestContext
 ): boolean {
-  const isValid = requested.length <= requestJobsMax &&
+  const isValid = requested.length <= requestJobsMax && isValidRetry(retry) &&
     requested.every(({ tube, priority, delayMs, ttrMs, ownId, onChildFailure }) =>
       isTubeName(tube) && Buffer.byteLength(ownId) <= idempotencyKeyBytesMax && priority >= 0 &&
       priority <= jobBounds.priorityMax && delayMs >= 0 && ttrMs >= 0 && ttrMs <= ttrMsMax &&
       onChildFailure in childFailurePolicies
     )
   if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
-  const jobs = requested.map(newJob)
+  const jobs = requested.map(job => newJob(job, hasControl(context)))
   if (exchange.version > 0) {
-    if (rejectsForLevel(exchange, context)) return true
+    if (rejectsForLevel(exchange, context) || (jobs.some(hasControlOptions) && rejectsControl(exchange, context))) {
+      return true
+    }
     const problem = problemOfJobs(jobs)
     if (problem !== undefined) return reject(exchange, ErrorCode.INVALID_REQUEST, problem)
   }
-  return askLeader<JobsPut>(exchange, context, { kind: 'put-jobs', jobs }, reply => reply)
+  return askLeader<JobsPut>(
+    exchange,
+    context,
+    { kind: 'put-jobs', jobs, retry: retryOf(retry, context) },
+    reply => reply
+  )
 }
 
-const newJob = (job: RequestOf<typeof jobPut>['jobs'][number]): NewJob => ({
+const newJob = (job: RequestOf<typeof jobPut>['jobs'][number], keepsTrace: boolean): NewJob => ({
   tube: job.tube,
   priority: job.priority,
   delayMs: job.delayMs,
@@ -84,7 +101,12 @@ const newJob = (job: RequestOf<typeof jobPut>['jobs'][number]): NewJob => ({
   key: job.key === '' ? undefined : job.key,
   keepMs: job.keepMs === 0 ? undefined : job.keepMs,
   parent: job.parent === -1 ? undefined : job.parent,
-  onChildFailure: childFailurePolicies[job.onChildFailure]
+  onChildFailure: childFailurePolicies[job.onChildFailure],
+  keepFailedMs: job.keepFailedMs === 0 ? undefined : job.keepFailedMs,
+  debounceId: job.debounceId === '' ? undefined : job.debounceId,
+  trace: job.trace !== '' && keepsTrace && Buffer.byteLength(job.trace) <= jobBounds.traceBytesMax
+    ? job.trace
+    : undefined
 })
 
 export function handleJobReserve (
@@ -117,8 +139,8 @@ export function handleJobFinish (
 ): boolean {
   const { jobs } = request
   const isValid = jobs.length <= requestJobsMax &&
-    jobs.every(({ to, delayMs, priority }) =>
-      to in finishActions && delayMs >= 0 && priority >= -1 && priority <= jobBounds.priorityMax
+    jobs.every(({ to, delayMs, priority, retry }) =>
+      isValidRetry(retry) && to in finishActions && delayMs >= 0 && priority >= -1 && priority <= jobBounds.priorityMax
     )
   if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if (exchange.version > 0) {
@@ -133,27 +155,32 @@ export function handleJobFinish (
   askSeveral(
     exchange,
     context,
-    jobs.map(({ id, token, to: action, delayMs, priority, postpone, error, value, resultDropped }) => {
-      const to = finishActions[action]!
-      return {
-        target,
-        body: to === 'extended'
-          ? { kind: 'extend-job', id, token, progress: value ?? undefined, caller }
-          : {
-            kind: 'finish-job',
-            id,
-            token,
-            to,
-            delayMs,
-            priority,
-            postpone,
-            error: errorOf(error),
-            result: value ?? undefined,
-            resultDropped,
-            caller
-          }
+    jobs.map(
+      ({ id, token, to: action, delayMs, priority, postpone, error, stack, value, resultDropped, isLate, retry }) => {
+        const to = finishActions[action]!
+        return {
+          target,
+          body: to === 'extended'
+            ? { kind: 'extend-job', id, token, progress: value ?? undefined, caller }
+            : {
+              kind: 'finish-job',
+              id,
+              token,
+              to,
+              delayMs,
+              priority,
+              postpone,
+              error: cut(error, jobBounds.errorBytesMax),
+              stack: cut(stack, jobBounds.stackBytesMax),
+              result: value ?? undefined,
+              resultDropped,
+              isLate,
+              retry: retryOf(retry, context),
+              caller
+            }
+        }
       }
-    }),
+    ),
     deadlineMs,
     replies => ({
       errorCode: ErrorCode.NONE,
@@ -169,13 +196,33 @@ export function handleJobFinish (
   return true
 }
 
+export function handleJobCancel (
+  exchange: Exchange,
+  { id, retry }: RequestOf<typeof jobCancel>,
+  context: RequestContext
+): boolean {
+  if (!isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  return rejectsControl(exchange, context) || askLeader<JobCancelled>(exchange, context, {
+    kind: 'cancel-job',
+    id,
+    retry: retryOf(retry, context),
+    caller: callerOf(exchange, context)
+  }, reply => ({ ...reply, found: cancellations.indexOf(reply.found) }))
+}
+
 export function handleJobFind (
   exchange: Exchange,
-  { id, tube, state, withBody, limit, allStates }: RequestOf<typeof jobFind>,
+  { id, tube, state, withBody, limit, allStates, ownId, search }: RequestOf<typeof jobFind>,
   context: RequestContext
 ): boolean {
   const wanted = jobStates[state]
   if (wanted === undefined || (id === 0 && !isTubeName(tube))) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if ((ownId !== '' || search !== null) && rejectsControl(exchange, context)) return true
+  // `withBody` decides about the right that the request needs.
+  if (search !== null && (!withBody || Buffer.byteLength(search.text) > searchBounds.textBytesMax)) {
+    const text = `a search needs the bodies, and a text of at most ${searchBounds.textBytesMax} bytes`
+    return reject(exchange, ErrorCode.INVALID_REQUEST, text)
+  }
   return askLeader<JobFound>(exchange, context, {
     kind: 'find-job',
     id,
@@ -183,16 +230,19 @@ export function handleJobFind (
     state: wanted,
     limit: Math.max(1, limit),
     withBody,
+    ownId: ownId === '' ? undefined : ownId,
+    search: search ?? undefined,
     caller: callerOf(exchange, context)
-  }, ({ errorCode, jobs }) => ({
+  }, ({ errorCode, jobs, cursor }) => ({
     errorCode,
+    cursor,
     jobs: (allStates ? jobs : inEarlierStates(jobs)).map(foundJob)
   }))
 }
 
 export function handleJobTubes (
   exchange: Exchange,
-  { tube, kick, pauseMs, limit }: RequestOf<typeof jobTubes>,
+  { tube, kick, pauseMs, limit, isEndless, retry }: RequestOf<typeof jobTubes>,
   context: RequestContext
 ): boolean {
   const lists = kick <= 0 && pauseMs < 0
@@ -218,23 +268,33 @@ export function handleJobTubes (
       ({ errorCode, count }) => ({ errorCode, kicked: count })
     )
   }
-  return askLeader<JobDone>(exchange, context, { kind: 'pause-tube', tube, pauseMs }, ({ errorCode, isDone }) => ({
+  if (!isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if (isEndless && rejectsControl(exchange, context)) return true
+  const pause = { kind: 'pause-tube', tube, pauseMs, isEndless, retry: retryOf(retry, context) } as const
+  return askLeader<JobDone>(exchange, context, pause, ({ errorCode, errorMessage, isDone }) => ({
+    errorMessage,
     errorCode: errorCode === ErrorCode.NONE && !isDone ? ErrorCode.RESOURCE_NOT_FOUND : errorCode
   }))
 }
 
 export function handleJobLimits (
   exchange: Exchange,
-  { tube, retry, isStrict, ...limits }: RequestOf<typeof jobLimits>,
+  { tube, retry, ...limits }: RequestOf<typeof jobLimits>,
   context: RequestContext
 ): boolean {
-  if (!isTubeName(tube)) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if (!isTubeName(tube) || !isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
   return rejectsForLevel(exchange, context) ||
-    askLeader<JobDone>(exchange, context, { kind: 'set-limits', tube, limits }, reply => reply)
+    (limits.perMs > unrecordedPeriodMsMax && rejectsControl(exchange, context)) ||
+    askLeader<JobDone>(
+      exchange,
+      context,
+      { kind: 'set-limits', tube, limits, retry: retryOf(retry, context) },
+      reply => reply
+    )
 }
 
 /** A long text is cut rather than rejected, because ending a reservation must always work. */
-const errorOf = (text: string): string | undefined => text === '' ? undefined : cutText(text, jobBounds.errorBytesMax)
+const cut = (text: string, bytesMax: number): string | undefined => text === '' ? undefined : cutText(text, bytesMax)
 
 function tooLarge ({ jobs }: RequestOf<typeof jobFinish>): string | undefined {
   const { resultBytesMax, progressBytesMax } = jobBounds

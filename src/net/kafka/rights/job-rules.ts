@@ -3,9 +3,10 @@
  * decides about the requests that name an id or a token, and it filters the list of tubes.
  */
 import { Operation, tubeResource } from '../../../base/domain/acl.ts'
+import { cancellations } from '../../../protocol/jobs.ts'
 import { audited, changeOf } from './changes.ts'
 import { cluster, depending, type Need, named, needs, type Resource, topic, unless } from './needs.ts'
-import { chain, type Request, type Rules, whole } from './rule.ts'
+import { chain, type Request, type Response, type Rule, type Rules, whole } from './rule.ts'
 
 interface NamedTube {
   readonly tube: string
@@ -38,8 +39,9 @@ const describeCluster = needs(Operation.Describe, cluster)
 const byLeader: Need<unknown> = () => undefined
 
 /** Describes the change that a request makes, if it does not only list tubes. */
-function changeIn ({ kick, pauseMs }: Request<'jobTubes'>): string | undefined {
-  return kick > 0 ? `kick up to ${kick} jobs` : pauseMs >= 0 ? `pause for ${pauseMs} ms` : undefined
+function changeIn ({ kick, pauseMs, isEndless }: Request<'jobTubes'>): string | undefined {
+  if (kick > 0) return `kick up to ${kick} jobs`
+  return pauseMs < 0 ? undefined : isEndless && pauseMs > 0 ? 'pause without end' : `pause for ${pauseMs} ms`
 }
 
 function limitsAsText ({ tube, retry, isStrict, ...limits }: Request<'jobLimits'>): string {
@@ -49,8 +51,20 @@ function limitsAsText ({ tube, retry, isStrict, ...limits }: Request<'jobLimits'
     : `limit ${given.map(([name, value]) => `${name}=${value}`).join(' ')}`
 }
 
+/** Only the response names the tube. The leader has recorded a denial itself. */
+const auditedCancel: Rule<'jobCancel'> = next => (exchange, request, context) => {
+  exchange.outlivesClient = true
+  exchange.amend((response: Response<'jobCancel'>) => {
+    if (cancellations[response.found ?? 0] !== 'cancelled') return response
+    const { resource, detail } = changeOf(tube, tubeResource(response.tube!), `cancel job ${request.id}`)
+    context.gateway.audit.change(exchange.session.caller, { api: exchange.api.name, resource, detail })
+    return response
+  })
+  return next(exchange, request, context)
+}
+
 type JobApi =
-  `job${'Put' | 'Reserve' | 'Finish' | 'Find' | 'Tubes' | 'Wait' | 'Limits' | 'Children'}` |
+  `job${'Put' | 'Reserve' | 'Finish' | 'Find' | 'Tubes' | 'Wait' | 'Limits' | 'Children' | 'Cancel'}` |
   'whoAmI' |
   'securityStatus' |
   'explainAccess'
@@ -62,6 +76,7 @@ export const jobRules: Rules<JobApi> = {
     denial => denial
   ),
   jobFinish: next => next,
+  jobCancel: auditedCancel,
   jobFind: whole<'jobFind'>(
     depending(({ id, withBody }) => id !== 0 ? byLeader : withBody ? read : describe),
     denial => denial
