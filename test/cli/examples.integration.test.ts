@@ -121,7 +121,13 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
     const { id, token } = JSON.parse((await run('jobs reserve emails --then keep --json')).stdout)
     return { 17: String(id), 3141592653589793: String(token) }
   }],
-  [/^jobs (reserve|stats|peek|delete|bury|pause) /, async () => ({ 17: await putJob(), 18: await putJob() })],
+  [/^jobs .* --own-id /, async () => {
+    await putJob('--own-id welcome-anna')
+  }],
+  [
+    /^jobs (reserve|stats|peek|cancel|delete|bury|pause|resume) /,
+    async () => ({ 17: await putJob(), 18: await putJob() })
+  ],
   [/^jobs kick /, async () => ({ 17: await putJob('--delay 1h') })]
 ]
 

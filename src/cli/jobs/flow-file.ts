@@ -23,7 +23,8 @@ export function parseFlow (bytes: Uint8Array): NewJob[] {
   if (onChildFailure !== 'fail' && onChildFailure !== 'run') {
     reject('onChildFailure', digitsOf(onChildFailure) ?? String(onChildFailure), 'fail, run')
   }
-  return flattenFlow(root, { read: readJob, errorOf }).map(job => ({ ...job, onChildFailure }))
+  const jobs = flattenFlow(root, { read: readJob, errorOf })
+  return jobs.map(job => ({ ...job, onChildFailure, keepFailedMs: job.keepFailedMs ?? jobs.at(-1)!.keepFailedMs }))
 }
 
 /** Leaves out the fields that are null, as many serializers write those that are not set. */

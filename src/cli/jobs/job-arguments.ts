@@ -19,6 +19,10 @@ export interface JobsFlags extends ClientFlags {
   readonly token?: string
   readonly key?: string
   readonly keep?: string
+  readonly keepFailed?: string
+  readonly debounceId?: string
+  readonly requireResult?: boolean
+  readonly stack?: string
   readonly error?: string
   readonly result?: string
   readonly progress?: string
@@ -44,17 +48,20 @@ export function checkTubes (names: readonly string[]): void {
   }
 }
 
-/** The flags of `jobs put` that describe a job. */
-export const shapeFlags = ['priority', 'delay', 'ttr', 'ownId', 'key', 'keep'] as const
-type ShapeFlag = typeof shapeFlags[number]
+/** The flags of `jobs put` that describe a job, also in a flow. */
+export const shapeFlags = ['priority', 'delay', 'ttr', 'ownId', 'key', 'keep', 'keepFailed'] as const
+type ShapeFlag = typeof shapeFlags[number] | 'debounceId'
 
 /** @param nameOf  returns what an error calls a flag */
 export function parseJobShape (
   tube: string,
-  { priority, delay, ttr, ownId, key, keep }: Pick<JobsFlags, ShapeFlag>,
-  nameOf = (flag: ShapeFlag): string => flag === 'ownId' ? '--own-id' : `--${flag}`
+  { priority, delay, ttr, ownId, key, keep, keepFailed, debounceId }: Pick<JobsFlags, ShapeFlag>,
+  nameOf = (flag: ShapeFlag): string => `--${flag.replace(/[A-Z]/, '-$&').toLowerCase()}`
 ): Omit<NewJob, 'body'> {
   checkTubes([tube])
+  if (ownId !== undefined && debounceId !== undefined) {
+    throw new CliError('--own-id keeps the first job and --debounce-id the last; use one of them', exitCode.usage)
+  }
   return {
     tube,
     priority: priority === undefined ? jobDefaults.priority : parsePriority(nameOf('priority'), priority),
@@ -62,11 +69,15 @@ export function parseJobShape (
     ttrMs: ttr === undefined ? jobDefaults.ttrMs : parseJobSpan(nameOf('ttr'), ttr, 1),
     uniqueId: ownId === undefined ? undefined : checkText(nameOf('ownId'), ownId, ownIdBytesMax),
     key: key === undefined ? undefined : checkText(nameOf('key'), key, jobBounds.keyBytesMax),
-    keepMs: keep === undefined ? undefined : parseKeep(nameOf('keep'), keep)
+    keepMs: keep === undefined ? undefined : parseKeep(nameOf('keep'), keep),
+    keepFailedMs: keepFailed === undefined ? undefined : parseKeepFailed(nameOf('keepFailed'), keepFailed),
+    debounceId: debounceId === undefined
+      ? undefined
+      : checkText(nameOf('debounceId'), debounceId, jobBounds.debounceIdBytesMax)
   }
 }
 
-const checkText = (flag: string, text: string, bytesMax: number): string =>
+export const checkText = (flag: string, text: string, bytesMax: number): string =>
   hasBytes(text, bytesMax) ? text : reject(flag, text, `a text of 1 to ${bytesMax} bytes`)
 
 function parseKeep (flag: string, text: string): number | undefined {
@@ -74,8 +85,17 @@ function parseKeep (flag: string, text: string): number | undefined {
   return ms <= jobBounds.keepMsMax ? ms || undefined : reject(flag, text, 'a duration from 0 to 7d')
 }
 
+/** 0 is rejected, because it could mean both at once and never. */
+function parseKeepFailed (flag: string, text: string): number {
+  const ms = parseSpan(flag, text)
+  return ms > 0 && ms <= jobBounds.keepFailedMsMax ? ms : reject(flag, text, 'a duration from 1ms to 365d')
+}
+
 /** Parses what a worker reports when it finishes or touches a job. */
-export function parseReport ({ error, result, progress }: JobsFlags): Pick<JobToFinish, 'error' | 'value'> {
+export function parseReport (
+  { error, stack, result, progress }: JobsFlags
+): Pick<JobToFinish, 'error' | 'stack' | 'value'> {
+  if (stack && !error) throw new CliError('--stack needs --error', exitCode.usage)
   const [flag, text, bytesMax] = progress === undefined
     ? ['--result', result, jobBounds.resultBytesMax]
     : ['--progress', progress, jobBounds.progressBytesMax]
@@ -83,7 +103,11 @@ export function parseReport ({ error, result, progress }: JobsFlags): Pick<JobTo
   if (value !== undefined && value.length > bytesMax) {
     throw new CliError(`${flag} has ${value.length} bytes; allowed: up to ${bytesMax}`, exitCode.usage)
   }
-  return { error: error === undefined ? undefined : cutText(error, jobBounds.errorBytesMax), value }
+  return {
+    error: error === undefined ? undefined : cutText(error, jobBounds.errorBytesMax),
+    stack: stack ? cutText(stack, jobBounds.stackBytesMax) : undefined,
+    value
+  }
 }
 
 const hasBytes = (text: string, bytesMax: number): boolean => text !== '' && Buffer.byteLength(text) <= bytesMax

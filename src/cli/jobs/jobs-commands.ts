@@ -1,12 +1,16 @@
-/** Implements `jobs stats`, `peek`, `kick`, `delete`, `bury`, `release`, `touch` and `pause`. */
+/** Implements `jobs stats`, `peek`, `search`, `kick`, `delete`, `bury`, `release`, `touch`, `pause` and `resume`. */
 import { whyUnchanged } from '../../client/jobs/unchanged-job.ts'
 import { systemClock } from '../../base/clock.ts'
+import { endlessPauseMs } from '../../base/domain/job-bounds.ts'
+import { searchBounds } from '../../base/domain/job-search.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { JobClient, type JobState, type SeenJob, type TubeCounts } from '../../client/jobs/job-client.ts'
+import { searchSteps } from '../../client/jobs/search-steps.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { buriedAdvice, buriedAdviceForTube } from './buried-descendant.ts'
 import {
+  checkText,
   checkTubes,
   isJobId,
   type JobsFlags,
@@ -26,6 +30,7 @@ import {
   tubeAsJson,
   tubesAsText
 } from './jobs-view.ts'
+import { findByOwnId } from './own-id.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
@@ -70,13 +75,21 @@ async function throwUnknownTube (client: JobClient, target: TargetFlags, name: s
   )
 }
 
-export async function peekJobs ({ cluster, config }: Session, { state, json }: JobsFlags, name: string): Promise<void> {
+export async function peekJobs (
+  { cluster, config }: Session,
+  { state, ownId, json }: JobsFlags,
+  name: string
+): Promise<void> {
   // Done jobs are listed only on request, because they need no attention.
   const wanted = states.filter(known => state === undefined ? known !== 'done' : known === state.toLowerCase())
   checkTubes([name])
   if (wanted.length === 0) reject('--state', state!, 'ready, delayed, reserved, buried, blocked, failed or done')
   const client = new JobClient(cluster)
   const count = config.count < 0 ? defaultCount : config.count
+  if (ownId !== undefined) {
+    if (state !== undefined) throw new CliError('--own-id cannot be combined with --state', exitCode.usage)
+    return await peekJob(client, await findByOwnId(client, name, ownId), count, json)
+  }
   // A number is a job id, unless --state shows that it is the name of a tube.
   if (state === undefined && isJobId(name)) return await peekJob(client, Number(name), count, json)
   const [tube] = await client.tubes(name)
@@ -110,6 +123,28 @@ async function peekJob (client: JobClient, id: number, count: number, json: bool
   if (job.children > children.length) {
     printNote(`it has ${job.children - children.length} more children; see them with --count N`)
   }
+}
+
+export async function searchJobs (
+  { cluster, config }: Session,
+  flags: JobsFlags,
+  tube: string,
+  text: string
+): Promise<void> {
+  checkTubes([tube])
+  checkText('text', text, searchBounds.textBytesMax)
+  const state = states.find(known => known !== 'done' && known === flags.state?.toLowerCase())
+  if (flags.state !== undefined && state === undefined) {
+    reject('--state', flags.state, 'ready, delayed, reserved, buried, blocked or failed')
+  }
+  const count = config.count < 0 ? defaultCount : Math.min(config.count, countMax)
+  const { jobs, cursor } = await searchSteps(new JobClient(cluster), tube, { text, state }, { count })
+  const isComplete = cursor === undefined && jobs.length <= count
+  if (flags.json === true) printJson(jobs.slice(0, count).map(seenAsJson))
+  else if (jobs.length === 0 && isComplete) {
+    printLine(`no ${state ?? 'unfinished'} job of tube ${tube} contains this text`)
+  } else console.log(jobsAsText(jobs.slice(0, count), systemClock.wallMs()))
+  if (!isComplete) printNote(`more jobs may match; use a longer text, or see up to ${countMax} with --count N`)
 }
 
 export async function kickJobs (session: Session, flags: JobsFlags, names: readonly string[]): Promise<void> {
@@ -192,7 +227,11 @@ export async function finishJobs (
     left.slice(0, reasonsMax).map(async id => {
       const job = await client.find(id)
       if (job !== undefined) await client.checkRight({ token, to }, job.tube)
-      return whyUnchanged(id, job, token) + (job?.state === 'failed' ? await buriedAdvice(client, id, config) : '')
+      const why = whyUnchanged(id, job, token)
+      if (command === 'delete' && token === 0 && job?.state === 'reserved') {
+        return `${why}; stop it with: ${commandLine(`jobs cancel ${id}`, config)}`
+      }
+      return why + (job?.state === 'failed' ? await buriedAdvice(client, id, config) : '')
     })
   )
   throw new CliError(
@@ -207,18 +246,21 @@ export async function pauseTube (
   { cluster, config }: Session,
   { json }: JobsFlags,
   name: string,
-  duration: string
+  duration: string | undefined
 ): Promise<void> {
   checkTubes([name])
-  const pauseMs = parseJobSpan('duration', duration)
+  const pauseMs = duration === undefined ? Infinity : parseJobSpan('duration', duration)
   const client = new JobClient(cluster)
+  const isUnknown = pauseMs === Infinity && (await client.tubes(name)).length === 0
   if (!await client.pause(name, pauseMs)) await throwUnknownTube(client, config, name)
-  if (json === true) printJson({ tube: name, pauseLeftMs: pauseMs })
+  if (isUnknown) printNote(`tube ${name} has no jobs and no workers yet; check its name`)
+  const pauseLeftMs = Math.min(pauseMs, endlessPauseMs)
+  if (json === true) printJson({ tube: name, pauseLeftMs })
   else if (pauseMs === 0) printLine(`tube ${name} is not paused`)
   else {
     printLine(
-      `tube ${name} is paused until ${pauseAsText(pauseMs, systemClock.wallMs())}; end this with: ${
-        commandLine(`jobs pause ${shellWord(name)} 0`, config)
+      `tube ${name} is paused until ${pauseAsText(pauseLeftMs, systemClock.wallMs())}; end this with: ${
+        commandLine(`jobs resume ${shellWord(name)}`, config)
       }`
     )
   }

@@ -8,7 +8,15 @@ import { printJson, printLine } from '../terminal/output.ts'
 import { parseSpan, reject } from '../terminal/times.ts'
 import { checkTubes, type JobsFlags } from './job-arguments.ts'
 
-const unlimited: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
+const unlimited: TubeLimits = {
+  concurrency: 0,
+  keyConcurrency: 0,
+  rate: 0,
+  perMs: 0,
+  burst: 0,
+  attemptsMax: 0,
+  isStrict: false
+}
 
 export async function limitTube ({ cluster }: Session, flags: JobsFlags, name: string): Promise<void> {
   checkTubes([name])
@@ -16,6 +24,8 @@ export async function limitTube ({ cluster }: Session, flags: JobsFlags, name: s
   const client = new JobClient(cluster)
   const [tube] = await client.tubes(name)
   const limits = { ...unlimited, ...flags.clear !== true && tube?.limits, ...changes }
+  // A stored rate keeps its burst while only other limits change.
+  if (changes.burst !== undefined) limits.isStrict = limits.rate > 0 && limits.burst === 0
   if (limits.burst > 0 && limits.rate === 0) throw new CliError('--burst needs --rate', exitCode.usage)
   const isChange = flags.clear === true || Object.keys(changes).length > 0
   if (isChange) await client.setLimits(name, limits)
@@ -47,5 +57,5 @@ function parseRate (text: string): Pick<TubeLimits, 'rate' | 'perMs'> {
   const perMs = period === undefined ? 0 : parseSpan('--rate', /^[a-z]+$/.test(period) ? `1${period}` : period)
   return perMs >= 1 && perMs <= jobBounds.ratePeriodMsMax
     ? { rate: parseLimit('--rate', count!), perMs }
-    : reject('--rate', text, 'jobs per period of up to a minute, such as 100/1s or 30/1m; or 0 for no limit')
+    : reject('--rate', text, 'jobs per period of up to a day, such as 100/1s or 1/10m; or 0 for no limit')
 }

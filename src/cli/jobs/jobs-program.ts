@@ -7,6 +7,8 @@ const commands = async (): Promise<typeof import('./jobs-commands.ts')> => await
 
 const resultOption = ['--result <text>', 'result of the job, which is stored if it has --keep or a parent'] as const
 const errorOption = ['--error <text>', 'why the job has failed; the first 256 bytes are kept'] as const
+const stackOption = ['--stack <text>', 'stack trace of --error; the first 4 KiB are kept'] as const
+const ownIdOption = ['--own-id <id>', 'idempotency key of the job; the argument is then its tube'] as const
 
 export function addJobsCommands (program: Command): void {
   const jobs = program.command('jobs').description('put, reserve, inspect and manage jobs')
@@ -23,7 +25,8 @@ export function addJobsCommands (program: Command): void {
       `put emails '{"to":"anna"}' --delay 5m`,
       'put photos --file photos.txt --ttr 10m',
       'put reports --whole < report.json',
-      `put exports '{"year":2026}' --key anna --keep 1h`
+      `put exports '{"year":2026}' --key anna --keep 1h`,
+      `put reindex '{"page":7}' --debounce-id page-7 --delay 10s`
     ],
     async (session, flags, [tube, body]) =>
       await (await import('./jobs-put-command.ts')).putJobs(session, flags, tube!, body)
@@ -37,8 +40,10 @@ export function addJobsCommands (program: Command): void {
     .option('--delay <duration>', 'delay before the job is ready, such as 90s, 30m or P1D')
     .option('--ttr <duration>', 'time to run: how long a worker may hold the job before it is released (default: 60s)')
     .option('--own-id <id>', 'idempotency key: no second job is put while the tube has a job with this key')
+    .option('--debounce-id <id>', "replace the tube's delayed or ready job that was put with this id")
     .option('--key <key>', 'tenant of the job: workers are shared fairly among the keys of a tube')
     .option('--keep <duration>', 'keep the job with its result for this long after it is done, up to 7d')
+    .option('--keep-failed <duration>', 'cancel the job once it has been buried for this long (default: never)')
     .addHelpText('after', '\nBy default, a Task of the job library expects bodies and results to be JSON.')
   add(
     'put-flow [file]',
@@ -51,7 +56,8 @@ export function addJobsCommands (program: Command): void {
       '\nA flow looks like this:\n' +
         '  {"tube": "zip", "body": {"album": 7}, "keep": "1h",\n' +
         '   "children": [{"tube": "resize", "body": {"file": "cat.png"}}]}\n' +
-        'Each job may have priority, delay, ttr, key and keep, as the flags of put. A body that is a string is ' +
+        'Each job may have priority, delay, ttr, key, keep and keepFailed, as the flags of put. ' +
+        'The keepFailed of the root is the default for all jobs. A body that is a string is ' +
         'stored without its quotes, and any other as typed, without its white space. The root may have ownId, and ' +
         '"onChildFailure": "run" to let parents ignore buried children.'
     )
@@ -62,6 +68,7 @@ export function addJobsCommands (program: Command): void {
     async (session, flags, ids) => await (await import('./jobs-wait-command.ts')).waitForJobs(session, flags, ids)
   )
     .option('--wait-timeout <duration>', 'longest wait; 0: do not wait (default: no limit)')
+    .option('--require-result', 'fail instead of warning if a job is done, but its result was dropped or not kept')
     .addHelpText(
       'after',
       '\nOnly a job that was put with --keep has a result. The command fails unless all jobs are done. ' +
@@ -82,10 +89,12 @@ export function addJobsCommands (program: Command): void {
     .option('--then <what>', 'what to do with a job after printing it: delete, bury, release or keep (default: delete)')
     .option(...resultOption)
     .option(...errorOption)
+    .option(...stackOption)
     .addHelpText(
       'after',
       '\nWith --then keep, the job stays reserved until its time to run expires. ' +
-        'A script then finishes it with delete, release or bury, or extends the reservation with touch.'
+        'A script then finishes it with delete, release or bury, or extends the reservation with touch. ' +
+        'These fail once the job is cancelled.'
     )
   add(
     'stats [tube]',
@@ -101,6 +110,7 @@ export function addJobsCommands (program: Command): void {
   add('peek <job-or-tube>', 'show a job by its id, or the next jobs of a tube, without reserving them', [
     'peek 17',
     'peek emails',
+    'peek emails --own-id welcome-anna',
     'peek emails --state buried --count 100'
   ], async (session, flags, [name]) => await (await commands()).peekJobs(session, flags, name!))
     .option(
@@ -108,6 +118,28 @@ export function addJobsCommands (program: Command): void {
       'only jobs of the tube that are ready, delayed, reserved, buried, blocked, failed or done'
     )
     .option('--count <n>', 'maximum number of jobs per state or of children, up to 1000 (default: 20)')
+    .option(...ownIdOption)
+  add('search <tube> <text>', 'find the unfinished jobs whose body or last error contains a text, in any case', [
+    'search emails anna@example.com',
+    'search emails timeout --state buried --count 100'
+  ], async (session, flags, [tube, text]) => await (await commands()).searchJobs(session, flags, tube!, text!))
+    .option('--state <state>', 'only jobs that are ready, delayed, reserved, buried, blocked or failed')
+    .option('--count <n>', 'maximum number of jobs, up to 1000 (default: 20)')
+  add(
+    'cancel <ids...>',
+    'cancel unfinished jobs, even while they run',
+    [
+      'cancel 17 18',
+      'cancel emails --own-id welcome-anna'
+    ],
+    async (session, flags, names) => await (await import('./jobs-cancel-command.ts')).cancelJobs(session, flags, names)
+  )
+    .option(...ownIdOption)
+    .addHelpText(
+      'after',
+      '\nA cancelled job is not retried, and its result is discarded. In a flow, its descendants are cancelled too, ' +
+        'and so is the rest of the flow unless it has "onChildFailure": "run".'
+    )
   add('kick <tubes...>', 'make the buried jobs of tubes ready again', [
     'kick emails',
     'kick emails --count 1',
@@ -126,7 +158,8 @@ export function addJobsCommands (program: Command): void {
     .option(...resultOption)
     .addHelpText(
       'after',
-      '\nWithout --token, deleting a job of a flow cancels it, and with it the jobs that depend on it.'
+      '\nWithout --token, deleting a job of a flow cancels it, and with it the jobs that depend on it. ' +
+        'For a job that a worker has reserved, use cancel.'
     )
   byWorker(
     add(
@@ -137,6 +170,7 @@ export function addJobsCommands (program: Command): void {
     )
   )
     .option(...errorOption)
+    .option(...stackOption)
   byWorker(
     add(
       'release <ids...>',
@@ -146,6 +180,7 @@ export function addJobsCommands (program: Command): void {
     )
   )
     .option(...errorOption)
+    .option(...stackOption)
     .option('--delay <duration>', 'delay before the job is ready, such as 90s, 30m or P1D')
   byWorker(
     add(
@@ -164,13 +199,19 @@ export function addJobsCommands (program: Command): void {
   )
     .option('--concurrency <n>', 'most jobs that are reserved at once')
     .option('--key-concurrency <n>', 'most jobs of one key that are reserved at once')
-    .option('--rate <n/period>', 'most reservations per period of up to a minute, such as 100/1s')
-    .option('--burst <n>', 'most reservations that an idle tube saves up (default: those of one period)')
+    .option('--rate <n/period>', 'most reservations in any period of up to a day, such as 100/1s or 1/10m')
+    .option('--burst <n>', 'make the rate an average, and let an idle tube save up this many reservations')
     .option('--attempts <n>', 'bury a job that loses its worker or exceeds its time to run after this many attempts')
     .option('--clear', 'remove the limits that are not given')
     .addHelpText('after', '\nThe limits that are not given stay as they are. 0 removes one.')
-  add('pause <tube> <duration>', 'stop reservations from a tube for a while; 0 ends the pause', [
-    'pause emails 5m',
-    'pause emails 0'
-  ], async (session, flags, [tube, duration]) => await (await commands()).pauseTube(session, flags, tube!, duration!))
+  add('pause <tube> [duration]', 'stop reservations from a tube for a while, or until it is resumed', [
+    'pause emails',
+    'pause emails 5m'
+  ], async (session, flags, [tube, duration]) => await (await commands()).pauseTube(session, flags, tube!, duration))
+  add(
+    'resume <tube>',
+    'end the pause of a tube, as a duration of 0 does',
+    ['resume emails'],
+    async (session, flags, [tube]) => await (await commands()).pauseTube(session, flags, tube!, '0')
+  )
 }

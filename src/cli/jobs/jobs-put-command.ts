@@ -26,12 +26,13 @@ export async function putJobs (
   tube: string,
   text: string | undefined
 ): Promise<void> {
-  const { file, whole = false, ownId } = flags
+  const { file, whole = false, ownId, debounceId } = flags
   if (text !== undefined && (file !== undefined || whole)) {
     throw new CliError('a body argument cannot be combined with --file or --whole', exitCode.usage)
   }
-  if (ownId !== undefined && text === undefined && !whole) {
-    throw new CliError('--own-id is for one job; give its text, or use --whole', exitCode.usage)
+  if ((ownId ?? debounceId) !== undefined && text === undefined && !whole) {
+    const flag = ownId === undefined ? '--debounce-id' : '--own-id'
+    throw new CliError(`${flag} is for one job; give its text, or use --whole`, exitCode.usage)
   }
   const shape = parseJobShape(tube, flags)
   const path = file === undefined ? undefined : openFile(file).path

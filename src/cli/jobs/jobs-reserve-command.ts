@@ -66,6 +66,9 @@ export async function reserveJobs (
         )
       }
       if (!isPrinted) break
+      for (const { id } of jobs.filter(({ keepsResult }) => report.value !== undefined && !keepsResult)) {
+        printNote(`the result of job ${id} is not stored, because the job was put without --keep`)
+      }
       count += jobs.length
     }
   } finally {

@@ -1,6 +1,7 @@
 /** Formats jobs and tubes for the `jobs` commands, as tables or as JSON. */
 import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../../base/buffers.ts'
+import { endlessPauseMs } from '../../base/domain/job-bounds.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
@@ -59,7 +60,7 @@ export function tubeAsJson (tube: TubeCounts): object {
 
 /** Formats the end of a pause, and the time until then. */
 export const pauseAsText = (leftMs: number, nowMs: number): string =>
-  `${new Date(nowMs + leftMs).toISOString()} (in ${spanAsText(leftMs)})`
+  leftMs === endlessPauseMs ? 'resumed' : `${new Date(nowMs + leftMs).toISOString()} (in ${spanAsText(leftMs)})`
 
 export const jobsAsText = (jobs: readonly SeenJob[], nowMs: number): string => tableOf(jobs, [
   { title: 'id', cell: job => job.id },
@@ -70,7 +71,10 @@ export const jobsAsText = (jobs: readonly SeenJob[], nowMs: number): string => t
   { title: 'key', cell: job => job.key, isRare: true },
   { title: 'parent', cell: job => job.parent || '', isRare: true },
   { title: 'size', cell: job => formatBytes(job.body.length) },
-  { title: jobs[0]?.state === 'done' ? 'result' : 'body', cell: job => bodyAsText(job.body) },
+  {
+    title: jobs[0]?.state === 'done' ? 'result' : 'body',
+    cell: job => job.resultDropped ? '(dropped)' : bodyAsText(job.body)
+  },
   { title: 'last error', cell: job => beginningOf(job.lastError), isRare: true }
 ])
 
@@ -88,7 +92,21 @@ export const childrenAsText = (children: readonly JobStatus[]): string => tableO
 
 /** Returns a summary line for the job, its last error and progress, and its whole body or result if that is text. */
 export function jobAsText (job: SeenJob, nowMs: number): string[] {
-  const { id, tube, priority, ttrMs, attempts, key, parent, body, lastError, progress } = job
+  const {
+    id,
+    tube,
+    priority,
+    ttrMs,
+    attempts,
+    key,
+    parent,
+    body,
+    lastError,
+    stack,
+    progress,
+    debounceId,
+    keepFailedMs
+  } = job
   const facts = [
     `job ${id}`,
     `tube ${tube}`,
@@ -98,12 +116,15 @@ export function jobAsText (job: SeenJob, nowMs: number): string[] {
     `priority ${priority}`,
     `time to run ${spanAsText(ttrMs)}`,
     ...key === '' ? [] : [`key ${key}`],
+    ...debounceId === '' ? [] : [`debounce id ${debounceId}`],
+    ...keepFailedMs === 0 ? [] : [`cancelled if buried for ${spanAsText(keepFailedMs)}`],
     ...parent === 0 ? [] : [`parent ${parent}`],
     job.resultDropped ? 'result dropped' : `${job.state === 'done' ? 'result ' : ''}${formatBytes(body.length)}`
   ]
   return [
     facts.join('  '),
     ...lastError === '' ? [] : [`last error: ${lastError}`],
+    ...stack === '' ? [] : stack.trimEnd().split(/\r?\n/).map(line => `  | ${line.replaceAll('\t', '    ')}`),
     ...progress === null ? [] : [`progress: ${bodyAsText(progress)}`],
     ...isUtf8(body) ? linesOf(body) : ['  (no text; see it with --json)']
   ]
@@ -118,6 +139,7 @@ function stateAsText ({ state, remainingMs, outcome, unfinishedChildren, childre
     case 'reserved':
       return `${state} for ${spanAsText(remainingMs)}`
     case 'blocked':
+      if (children === 0) return 'blocked by a running job with its debounce id'
       return `blocked by ${unfinishedChildren} of ${children === 1 ? '1 child' : `${children} children`}`
     case 'done':
       return `${outcome === 'completed' ? 'done' : outcome}${
@@ -147,15 +169,19 @@ export function seenAsJson (job: SeenJob): object {
   const { state, remainingMs, createdMs, outcome, onChildFailure, progress } = job
   return {
     ...jobAsJson(job, state === 'done' ? 'result' : 'body'),
+    ...job.resultDropped && { result: undefined },
     state,
     remainingMs,
     created: new Date(createdMs),
     keepMs: job.keepMs || undefined,
+    keepFailedMs: job.keepFailedMs || undefined,
+    debounceId: job.debounceId || undefined,
     parent: job.parent || undefined,
     onChildFailure,
     outcome,
     resultDropped: job.resultDropped || undefined,
     lastError: job.lastError || undefined,
+    stack: job.stack || undefined,
     ...progress !== null && bytesAsJson('progress', progress)
   }
 }
@@ -175,8 +201,9 @@ export const jobAsJson = (
   ...bytesAsJson(name, body)
 })
 
-export const statusAsJson = ({ result, progress, resultDropped, ...job }: JobStatus): object => ({
+export const statusAsJson = ({ result, progress, resultDropped, isGone, ...job }: JobStatus): object => ({
   ...job,
+  isGone: isGone || undefined,
   resultDropped: resultDropped || undefined,
   ...result !== undefined && bytesAsJson('result', result),
   ...progress !== undefined && bytesAsJson('progress', progress)

@@ -14,8 +14,9 @@ import { bodyAsText, statusAsJson } from './jobs-view.ts'
 
 const reasonsMax = 10
 const newline = Buffer.from('\n')
+/** The exit code for a job that gives no result. */
 const exitCodes = {
-  done: exitCode.ok,
+  done: exitCode.notFound,
   pending: exitCode.timedOut,
   unknown: exitCode.notFound,
   buried: exitCode.rejected,
@@ -39,16 +40,17 @@ export async function waitForJobs (
 
   if (flags.json === true) printJson(jobs.map(statusAsJson))
   else {
-    for (const { id, verdict, result, resultDropped } of jobs) {
+    for (const { result } of jobs) {
       // With several jobs, an empty line keeps each result at the place of its id.
       if (result !== undefined || jobs.length > 1) process.stdout.write(Buffer.concat([result ?? Buffer.of(), newline]))
-      if (verdict === 'done' && resultDropped) printNote(`job ${id} is done, but its result could not be stored`)
     }
   }
-  const left = jobs.filter(({ verdict }) => verdict !== 'done')
+  const { requireResult = false } = flags
+  if (!requireResult) { for (const job of jobs.filter(hasLostResult)) printNote(whyNoResult(job, cluster.isSecured)) }
+  const left = jobs.filter(job => job.verdict !== 'done' || (requireResult && hasLostResult(job)))
   if (left.length === 0) return
   const explain = async (job: JobStatus): Promise<string> =>
-    whyNotDone(job, cluster.isSecured) + (job.state === 'failed' ? await buriedAdvice(client, job.id, config) : '')
+    whyNoResult(job, cluster.isSecured) + (job.state === 'failed' ? await buriedAdvice(client, job.id, config) : '')
   const reasons = (await Promise.all(left.slice(0, reasonsMax).map(explain))).join('; ')
   throw new CliError(left.length > reasonsMax ? `${reasons}; …` : reasons, exitCodes[left[0]!.verdict])
 }
@@ -83,7 +85,10 @@ async function settle (
   }
 }
 
-function whyNotDone ({ id, state, verdict, progress, lastError }: JobStatus, isSecured: boolean): string {
+const hasLostResult = ({ verdict, resultDropped, isGone }: JobStatus): boolean =>
+  verdict === 'done' && (resultDropped || isGone)
+
+function whyNoResult ({ id, state, verdict, progress, lastError, isGone }: JobStatus, isSecured: boolean): string {
   const cause = lastError === undefined ? '' : ` (${lastError})`
   switch (verdict) {
     case 'unknown':
@@ -95,8 +100,9 @@ function whyNotDone ({ id, state, verdict, progress, lastError }: JobStatus, isS
       return `job ${id} ${state === 'done' ? 'has failed' : 'waits for a buried descendant'}${cause}`
     case 'buried':
       return `job ${id} is buried${cause}`
-    case 'pending':
     case 'done':
+      return `job ${id} is done, but its result ${isGone ? 'was not kept; put it with --keep' : 'could not be stored'}`
+    case 'pending':
       return `job ${id} is still ${state}${progress === undefined ? '' : `, with the progress ${bodyAsText(progress)}`}`
   }
 }

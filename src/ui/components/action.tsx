@@ -49,7 +49,7 @@ interface ActionProps<Result, Preview> {
   readonly showPreview?: (preview: Preview) => ComponentChildren
   readonly done: (result: Result, values: Values) => string
   /** The address to go to afterwards. */
-  readonly next?: (values: Values) => string
+  readonly next?: (values: Values, result: Result) => string
   readonly children?: ComponentChildren | ((values: Values) => ComponentChildren)
 }
 
@@ -85,11 +85,12 @@ export function Action<Result, Preview> (props: ActionProps<Result, Preview>): V
     setSending(true)
     setProblem(undefined)
     try {
-      announce(props.done(await send(props.call(sent)), sent))
+      const result = await send(props.call(sent))
+      announce(props.done(result, sent))
       // The user may have closed this dialog and opened another while the request was in flight.
       if (form.current !== null) {
         closeDialog()
-        if (props.next !== undefined) navigate(props.next(sent))
+        if (props.next !== undefined) navigate(props.next(sent, result))
       }
       actionsDone.set(actionsDone.value + 1)
     } catch (error) {

@@ -15,7 +15,8 @@ const childSchema = v.strictObject(schemas.flowJob)
 export const jobResultRoutes = [
   route(schemas.putFlow, async ({ jobs }, { body: { onChildFailure, ownId, ...root } }) => {
     const flow = flattenFlow(root, {
-      read: (node, path) => path === '' ? flowNode(root, ownId) : flowNode(checkChild(node, path)),
+      read: (node, path) =>
+        path === '' ? flowNode(root, ownId) : flowNode({ keepFailed: root.keepFailed, ...checkChild(node, path) }),
       errorOf: invalid
     })
     return (await jobs.put(flow.map(job => ({ ...job, onChildFailure })))).at(-1)!
@@ -59,9 +60,13 @@ function checkChild (node: unknown, path: string): FlowJob {
   throw invalid(`${`${path}${v.getDotPath(issue) ?? ''}`.replace(/\.$/, '')}: ${issue.message}`)
 }
 
-function flowNode ({ body, delay, ttr, keep, children, ...job }: FlowJob, uniqueId?: string): FlowNode<NewJob> {
+function flowNode (
+  { body, delay, ttr, keep, keepFailed, children, ...job }: FlowJob,
+  uniqueId?: string
+): FlowNode<NewJob> {
   const bytes = Buffer.from(bytesFrom(body)!)
-  return { job: { ...job, body: bytes, delayMs: delay, ttrMs: ttr, keepMs: keep || undefined, uniqueId }, children }
+  const times = { delayMs: delay, ttrMs: ttr, keepMs: keep || undefined, keepFailedMs: keepFailed }
+  return { job: { ...job, ...times, body: bytes, uniqueId }, children }
 }
 
 async function requireStatus (door: Door, id: number, waitMs = 0): Promise<JobStatus> {

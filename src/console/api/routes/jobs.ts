@@ -1,8 +1,10 @@
 /** The routes for tubes and jobs. */
 import { jobsTopic } from '../../../base/domain/internal-topics.ts'
+import { endlessPauseMs, jobBounds } from '../../../base/domain/job-bounds.ts'
 import { cryptoRandom, uint53 } from '../../../base/prng.ts'
 import { shown } from '../../../client/errors/error.ts'
-import type { SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
+import type { ClaimedJob, SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
+import { searchSteps } from '../../../client/jobs/search-steps.ts'
 import type { Door } from '../../door.ts'
 import { attachment, showBytes, type Showing } from '../bytes.ts'
 import { pageOf } from '../paging.ts'
@@ -10,10 +12,11 @@ import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
 import * as schemas from '../schemas/jobs.ts'
 import { jobFindings, tubeFindings } from '../survey/job-findings.ts'
-import { changeJob, hasQueue, requireJob } from '../survey/jobs.ts'
+import { cancelJob, changeJob, hasQueue, requireJob } from '../survey/jobs.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { currentSamples, type Samples } from '../survey/samples.ts'
 import { Survey } from '../survey/survey.ts'
+import { ownIdRoutes } from './job-own-ids.ts'
 import { jobResultRoutes } from './job-results.ts'
 
 const sampled = ['tube.put', 'tube.deleted'] as const
@@ -30,6 +33,8 @@ const actions = {
 
 /** The states that are listed unless one is asked for. The jobs that need attention come first. */
 const unfinished = ['buried', 'failed', 'reserved', 'ready', 'delayed', 'blocked'] as const
+
+const searchPage = { count: 100, stepsMax: 100 }
 
 export const jobRoutes = [
   route(schemas.listTubes, async (door, { query }) => {
@@ -57,11 +62,18 @@ export const jobRoutes = [
     return { items: jobs.flat().map(job => showJob(job, query)), total, incomplete: [] }
   }),
 
+  route(schemas.searchJobs, async (door, { params: { tube }, query }) => {
+    await explainDenial(door, 'Read', 'tube', tube)
+    if (!await hasQueue(door)) return { items: [], cursor: null, incomplete: [] }
+    const { jobs, cursor = null } = await searchSteps(door.jobs, tube, query, searchPage)
+    return { items: jobs.map(job => showJob(job, query)), cursor, incomplete: [] }
+  }),
+
   route(
     schemas.putJob,
-    async ({ jobs }, { params: { tube }, query: { priority, delay, ttr, ownId, key, keep }, body }) => {
-      const job = { tube, body, priority, delayMs: delay, ttrMs: ttr, uniqueId: ownId, key, keepMs: keep || undefined }
-      return (await jobs.put([job]))[0]!
+    async ({ jobs }, { params: { tube }, query: { delay, ttr, ownId, keep, keepFailed, ...options }, body }) => {
+      const times = { delayMs: delay, ttrMs: ttr, keepMs: keep || undefined, keepFailedMs: keepFailed }
+      return (await jobs.put([{ ...options, ...times, tube, body, uniqueId: ownId }]))[0]!
     }
   ),
 
@@ -72,7 +84,7 @@ export const jobRoutes = [
     if (signal.aborted && claimed.length > 0) {
       await jobs.finish(claimed.map(({ id }) => ({ id, token, to: 'ready', postpone: true })))
     }
-    return { items: claimed.map(job => ({ ...job, ...keysOf(job), body: showBytes(job.body, query), token })) }
+    return { items: claimed.map(job => ({ ...job, ...textsOf(job), body: showBytes(job.body, query), token })) }
   }),
 
   route(schemas.kickJobs, async (door, { params: { tube }, body: { limit = Infinity, dryRun } }) => {
@@ -83,7 +95,11 @@ export const jobRoutes = [
   }),
 
   route(schemas.pauseTube, async ({ jobs }, { params: { tube }, body }) => {
-    if (!await jobs.pause(tube, body.duration)) throw unknownTube(tube)
+    if (!await jobs.pause(tube, body.duration ?? Infinity)) throw unknownTube(tube)
+  }),
+
+  route(schemas.resumeTube, async ({ jobs }, { params: { tube } }) => {
+    if (!await jobs.pause(tube, 0)) throw unknownTube(tube)
   }),
 
   route(schemas.setLimits, async ({ jobs }, { params: { tube }, body: { per, ...limits } }) => {
@@ -98,12 +114,17 @@ export const jobRoutes = [
     return attachment(body, 'application/octet-stream', `job-${id}.bin`)
   }),
 
-  route(schemas.changeJob, async (door, { params: { id, action }, query: { token = 0, delay, priority, error } }) => {
+  route(schemas.changeJob, async (door, { params: { id, action }, query, body }) => {
+    if (action === 'cancel') return await cancelJob(door, id)
+    const { token = 0, delay, priority, error } = query
     const { to, needsToken } = actions[action]
     if (needsToken && token === 0) throw invalid(`${action} needs ?token=, from the response to reserve`)
-    await changeJob(door, { id, token, to, delayMs: delay, priority, error })
+    // As a stream, the decoder leaves out a character that the limit has cut.
+    const stack = error && new TextDecoder().decode(body.subarray(0, jobBounds.stackBytesMax), { stream: true })
+    await changeJob(door, { id, token, to, delayMs: delay, priority, error, stack })
   }),
 
+  ...ownIdRoutes,
   ...jobResultRoutes
 ]
 
@@ -121,12 +142,14 @@ async function requireTube (door: Door, name: string): Promise<TubeCounts> {
 function showTube (tube: TubeCounts, sample: Samples): schemas.Tube {
   const { urgent, using, watching, pauses, pauseMs, ...counts } = tube
   const [inRate, outRate] = [sample('tube.put', tube.name), sample('tube.deleted', tube.name)]
-  return { ...counts, heldBy: tube.heldBy ?? null, inRate, outRate, findings: tubeFindings(tube) }
+  const isPauseEndless = tube.pauseLeftMs === endlessPauseMs
+  return { ...counts, isPauseEndless, heldBy: tube.heldBy ?? null, inRate, outRate, findings: tubeFindings(tube) }
 }
 
-const keysOf = ({ key, runKey }: Pick<SeenJob, 'key' | 'runKey'>): Pick<schemas.Job, 'key' | 'runKey'> => ({
+const textsOf = ({ key, runKey, trace }: ClaimedJob): Pick<schemas.Job, 'key' | 'runKey' | 'trace'> => ({
   key: key || null,
-  runKey: runKey || null
+  runKey: runKey || null,
+  trace: trace || null
 })
 
 function showJob (job: SeenJob, showing: Showing): schemas.Job {
@@ -134,8 +157,10 @@ function showJob (job: SeenJob, showing: Showing): schemas.Job {
   const isDone = job.state === 'done'
   return {
     ...facts,
-    ...keysOf(job),
+    ...textsOf(job),
     lastError: job.lastError || null,
+    stack: job.stack || null,
+    debounceId: job.debounceId || null,
     parent: job.parent || null,
     outcome: job.outcome ?? null,
     onChildFailure: job.onChildFailure ?? null,

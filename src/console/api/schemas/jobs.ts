@@ -24,11 +24,12 @@ import { rate } from './topics.ts'
 export const ofTube = { tube: boundedBytes(200) }
 const ofJob = { id: whole(1) }
 const priority = doc(whole(0, 2 ** 32 - 1), 'The job with the smallest number goes first.')
-const states = ['ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed', 'done'] as const
+const unfinishedStates = ['ready', 'delayed', 'reserved', 'buried', 'blocked', 'failed'] as const
+const states = [...unfinishedStates, 'done'] as const
 const state = doc(
   v.picklist(states),
-  'A job is `blocked` while it waits for its children, `failed` while one of its descendants is buried, and `done` ' +
-    'while it is kept for its result.'
+  'A job is `blocked` while it waits for its children or for the running job with its debounce id, `failed` ' +
+    'while one of its descendants is buried, and `done` while it is kept for its result.'
 )
 const onChildFailure = doc(
   v.picklist(['fail', 'run']),
@@ -40,16 +41,26 @@ export const putOptions = {
   delay: v.optional(duration(), 0),
   ttr: v.optional(duration('24d'), '60s'),
   key: v.optional(doc(boundedBytes(200), 'The tenant of the job. Workers are shared fairly among the keys of a tube.')),
-  keep: v.optional(duration('7d', '7d; the job is kept this long with its result'), 0)
+  keep: v.optional(duration('7d', '7d; the job is kept this long with its result'), 0),
+  keepFailed: v.optional(
+    v.pipe(
+      duration('365d', '365d; the job is cancelled once it has been buried for this long'),
+      v.check(ms => ms > 0, 'expected a duration above 0')
+    )
+  )
 }
+const debounceId = doc(
+  boundedBytes(jobBounds.debounceIdBytesMax),
+  "The job replaces the tube's delayed or ready job with this id. It cannot be combined with `ownId`."
+)
 const put = v.object({ id: v.number(), isNew: v.boolean() })
 const token = doc(whole(1), 'The token of the reservation.')
 
 const limitTexts = {
   concurrency: 'The most jobs that are reserved at once.',
   keyConcurrency: 'The most jobs of one key that are reserved at once.',
-  rate: 'The most reservations in each period, on average.',
-  burst: 'The most reservations that an idle tube saves up; 0 equals `rate`.',
+  rate: 'The most reservations in any period.',
+  burst: 'Makes `rate` an average, and lets an idle tube save up this many reservations.',
   attemptsMax: 'A job that loses its worker or exceeds its time to run is buried once it has had this many attempts.'
 }
 const limits = v.object({
@@ -58,6 +69,7 @@ const limits = v.object({
   rate: doc(v.number(), limitTexts.rate),
   perMs: doc(v.number(), 'The period of `rate`.'),
   burst: doc(v.number(), limitTexts.burst),
+  isStrict: doc(v.boolean(), 'Whether `rate` holds in any period. If not, a `burst` of 0 equals `rate`.'),
   attemptsMax: doc(v.number(), limitTexts.attemptsMax)
 })
 export type TubeLimits = Shape<typeof limits>
@@ -90,6 +102,7 @@ export const tube = v.object({
   inRate: rate,
   outRate: rate,
   pauseLeftMs: v.number(),
+  isPauseEndless: doc(v.boolean(), 'Whether the tube is paused until it is resumed.'),
   findings: v.array(finding)
 })
 export type Tube = Shape<typeof tube>
@@ -104,11 +117,12 @@ const reserved = {
   key: v.nullable(v.string()),
   keepsResult: doc(v.boolean(), 'Whether a result is stored, because the job was put with `keep` or has a parent.'),
   runKey: doc(v.nullable(v.string()), '`NAME@TICK` if a schedule has put the job; the tick is in milliseconds.'),
+  trace: doc(v.nullable(v.string()), "The trace context of the job's producer."),
   body: bytes
 }
 
 const outcomes = {
-  result: doc(v.nullable(bytes), 'The result of a done job, unless it is empty.'),
+  result: doc(v.nullable(bytes), 'The result of a done job, unless it is empty, was dropped or was not kept.'),
   resultDropped: doc(v.boolean(), 'Whether the job had a result that could not be stored.'),
   progress: doc(v.nullable(bytes), "What the job's worker has last reported to the queue's current leader."),
   lastError: doc(v.nullable(v.string()), 'Why the last attempt has failed.')
@@ -125,6 +139,9 @@ export const job = v.object({
   buries: v.number(),
   kicks: v.number(),
   keepMs: v.number(),
+  keepFailedMs: doc(v.number(), 'How long the job may stay buried before it is cancelled; 0 for ever.'),
+  debounceId: v.nullable(v.string()),
+  stack: doc(v.nullable(v.string()), 'The stack trace of `lastError`. Null in lists of jobs.'),
   outcome: doc(
     v.nullable(v.picklist(['completed', 'failed', 'cancelled'])),
     'How a done job has ended. Its body is gone.'
@@ -146,6 +163,7 @@ export const jobStatus = v.object({
     v.picklist(['pending', 'done', 'buried', 'failed', 'cancelled', 'unknown']),
     'What the state means to a client that waits for the job. Only `done` is a success.'
   ),
+  isGone: doc(v.boolean(), 'Whether the job has ended during the wait without `keep`, so that any result is lost.'),
   ...outcomes
 })
 export type JobStatus = Shape<typeof jobStatus>
@@ -181,13 +199,51 @@ export const listJobs = endpoint({
   response: v.object({ items: v.array(job), total: v.number(), incomplete })
 })
 
+export const searchJobs = endpoint({
+  method: 'GET',
+  path: '/tubes/:tube/search',
+  summary: 'Find the unfinished jobs whose body or last error contains a text',
+  description:
+    'A page examines up to 100,000 jobs, so it can be empty and still have a `cursor`. A job can appear on ' +
+    'more than one page.',
+  right: 'Read on the tube',
+  params: ofTube,
+  query: {
+    text: doc(boundedBytes(1024), 'The text, in upper or lower case.'),
+    state: v.optional(v.picklist(unfinishedStates)),
+    cursor: v.optional(doc(text(), 'The `cursor` of the previous page.')),
+    ...showing
+  },
+  response: page(job, {})
+})
+
+const ofOwnId = { ...ofTube, ownId: boundedBytes(255) }
+
+export const findOwnId = endpoint({
+  method: 'GET',
+  path: '/tubes/:tube/own-ids/:ownId',
+  summary: 'Find the id of the job that has an idempotency key',
+  right: 'Describe on the tube',
+  params: ofOwnId,
+  response: v.object({ id: v.number() })
+})
+
+export const cancelOwnId = endpoint({
+  method: 'POST',
+  path: '/tubes/:tube/own-ids/:ownId/cancel',
+  summary: 'Cancel the job that has an idempotency key',
+  right: 'Delete on the tube',
+  params: ofOwnId,
+  response: v.object({ id: v.number() })
+})
+
 export const putJob = endpoint({
   method: 'POST',
   path: '/tubes/:tube/jobs',
   summary: 'Put the body as a job',
   right: 'Write on the tube',
   params: ofTube,
-  query: { ...putOptions, ownId },
+  query: { ...putOptions, ownId, debounceId: v.optional(debounceId) },
   body: 'bytes',
   response: put
 })
@@ -209,7 +265,8 @@ export const putFlow = endpoint({
   method: 'POST',
   path: '/flows',
   summary: 'Put a tree of jobs, in which each parent waits for its children',
-  description: 'Either all jobs are stored or none. The response has the id of the root.',
+  description: 'Either all jobs are stored or none. The response has the id of the root, whose `keepFailed` is ' +
+    'the default for all jobs.',
   right: 'Write on every tube',
   body: v.strictObject({ ...flowJob, ownId, onChildFailure: v.optional(onChildFailure, 'fail') }),
   response: put
@@ -239,10 +296,19 @@ export const kickJobs = endpoint({
 export const pauseTube = endpoint({
   method: 'POST',
   path: '/tubes/:tube/pause',
-  summary: 'Hand out no jobs of a tube for a while; 0 ends a pause',
+  summary: 'Hand out no jobs of a tube for a while, or until it is resumed',
+  description: 'Without a `duration`, the pause has no end, and the tube need not exist. 0 ends a pause.',
   right: 'Alter on the tube',
   params: ofTube,
-  body: v.strictObject({ duration: duration() })
+  body: v.strictObject({ duration: v.optional(duration()) })
+})
+
+export const resumeTube = endpoint({
+  method: 'POST',
+  path: '/tubes/:tube/resume',
+  summary: 'End the pause of a tube',
+  right: 'Alter on the tube',
+  params: ofTube
 })
 
 export const setLimits = endpoint({
@@ -256,7 +322,7 @@ export const setLimits = endpoint({
     concurrency: v.optional(doc(int32(), limitTexts.concurrency), 0),
     keyConcurrency: v.optional(doc(int32(), limitTexts.keyConcurrency), 0),
     rate: v.optional(doc(int32(), limitTexts.rate), 0),
-    per: v.optional(duration('60s', '60s; the period of `rate`'), '1s'),
+    per: v.optional(duration('1d', '1d; the period of `rate`'), '1s'),
     burst: v.optional(doc(int32(), limitTexts.burst), 0),
     attemptsMax: v.optional(doc(whole(0, jobBounds.attemptsMax), limitTexts.attemptsMax), 0)
   })
@@ -337,15 +403,18 @@ export const putProgress = endpoint({
 export const changeJob = endpoint({
   method: 'POST',
   path: '/jobs/:id/:action',
-  summary: 'Finish, release, bury, touch, kick or delete a job',
+  summary: 'Finish, release, bury, touch, kick, delete or cancel a job',
   description:
-    '`finish`, `release` and `touch` need the token of the reservation, as does any change of a reserved job.',
-  right: 'Read on the tube with a token; otherwise Alter, or Delete to delete',
-  params: { ...ofJob, action: v.picklist(['finish', 'release', 'bury', 'touch', 'kick', 'delete']) },
+    '`finish`, `release` and `touch` need the token of the reservation, as does any change of a reserved job ' +
+    'except `cancel`. A worker whose job was cancelled gets a 409 with the code `CANCELLED`. With `error`, the body ' +
+    'is its stack trace, of which the broker keeps 4 KiB.',
+  right: 'Read on the tube with a token; otherwise Alter, or Delete to delete or cancel',
+  params: { ...ofJob, action: v.picklist(['finish', 'release', 'bury', 'touch', 'kick', 'delete', 'cancel']) },
   query: {
     token: v.optional(whole(1)),
     delay: v.optional(duration(), 0),
     priority: v.optional(priority),
     error: v.optional(doc(text(), 'Why the job is released or buried. The broker keeps 256 bytes of it.'))
-  }
+  },
+  body: 'bytes'
 })

@@ -1,4 +1,5 @@
 /** Explains in words what went wrong with a job or a tube. */
+import { endlessPauseMs } from '../../../base/domain/job-bounds.ts'
 import { spanAsText } from '../../../base/text/span.ts'
 import type { SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'
 import { holdAsText } from '../../../client/jobs/tube-limits.ts'
@@ -14,16 +15,20 @@ export function jobFindings (job: SeenJob): Finding[] {
   if (job.resultDropped) {
     add('result-dropped', 'The result was not stored: it was too large, or the broker had no space.')
   }
-  if (job.outcome === 'cancelled') add('cancelled', 'The job, or another one of its flow, was deleted before it ran.')
+  if (job.outcome === 'cancelled') {
+    add('cancelled', 'The job or its flow was cancelled or deleted, or a debounced put has replaced the job.')
+  }
   if (job.outcome === 'failed') add('given-up', 'The job was buried, and its flow has gone on without it.')
   if (state === 'done') return findings
-  if (state === 'blocked') {
+  if (state === 'blocked' && job.children === 0) {
+    add('debounced', 'The job runs when the running job with its debounce id has ended.')
+  } else if (state === 'blocked') {
     add('blocked', `The job runs when its children have ended. Unfinished children: ${job.unfinishedChildren}.`)
   }
   if (state === 'failed') {
     add(
       'child-buried',
-      'A descendant of the job is buried. Kick it to resume the flow, or delete it to cancel the flow.'
+      'A descendant of the job is buried. Kick it to resume the flow, or cancel the flow.'
     )
   }
   // Unlike the counters of releases and burials, these two survive a change of the leader.
@@ -60,7 +65,8 @@ export function tubeFindings (tube: TubeCounts): Finding[] {
   const hold = holdAsText(tube)
   const findings: Finding[] = []
   const add = (code: string, detail: string): number => findings.push({ code, detail })
-  if (pauseLeftMs > 0) add('paused', `The tube hands out no jobs for another ${spanAsText(pauseLeftMs)}.`)
+  if (pauseLeftMs === endlessPauseMs) add('paused', 'The tube hands out no jobs until it is resumed.')
+  else if (pauseLeftMs > 0) add('paused', `The tube hands out no jobs for another ${spanAsText(pauseLeftMs)}.`)
   else if (hold !== undefined) {
     if (oldestReadyMs >= waitingMs) add('limited', `Ready jobs wait because ${hold}. More workers would not help.`)
   } else if (ready > 0 && oldestReadyMs >= waitingMs && waiting === 0) {

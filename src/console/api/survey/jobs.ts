@@ -15,8 +15,8 @@ export async function hasQueue (door: Door): Promise<boolean> {
   return exists
 }
 
-export const unknownJob = (id: number): Error =>
-  notFound(`there is no job ${id}: it is finished, or you lack Read on its tube`)
+export const unknownJob = (id: number, right = 'Read'): Error =>
+  notFound(`there is no job ${id}: it has ended and is not kept, or you lack ${right} on its tube`)
 
 export async function requireJob (door: Door, id: number): Promise<SeenJob> {
   const job = await hasQueue(door) ? await door.jobs.find(id) : undefined
@@ -30,5 +30,13 @@ export async function changeJob (door: Door, change: JobToFinish): Promise<void>
   if (result!.isDone) return
   const job = await requireJob(door, id)
   if (token === 0) await explainDenial(door, to === 'deleted' ? 'Delete' : 'Alter', 'tube', job.tube)
-  throw conflict('NOT_RESERVED', whyUnchanged(id, job, token))
+  const needsCancel = token === 0 && to === 'deleted' && job.state === 'reserved'
+  const advice = needsCancel ? `; stop it with POST /jobs/${id}/cancel` : ''
+  throw conflict('NOT_RESERVED', whyUnchanged(id, job, token) + advice)
+}
+
+export async function cancelJob (door: Door, id: number): Promise<void> {
+  const found = await hasQueue(door) ? await door.jobs.cancel(id) : 'unknown'
+  if (found === 'unknown') throw unknownJob(id, 'Delete')
+  if (found === 'finished') throw conflict('FINISHED', `job ${id} has already ended, so nothing was cancelled`)
 }

@@ -1,6 +1,6 @@
-/** The dialogs that put, kick and delete jobs, and pause a tube. */
+/** The dialogs that put, kick, delete and cancel jobs, and pause a tube. */
 import type { VNode } from 'preact'
-import type { Job, Tube } from '../../../console/api/schemas/jobs.ts'
+import type { Job } from '../../../console/api/schemas/jobs.ts'
 import { Action, onTube, Opener } from '../../components/action.tsx'
 import { Notice, type Parent } from '../../components/basics.tsx'
 import { BytesView } from '../../components/bytes.tsx'
@@ -13,15 +13,23 @@ export function PutJob ({ tube }: { tube?: string }): VNode {
     title='Put a job'
     submit='Put'
     needs={tube === undefined ? undefined : onTube('Write', tube)}
-    call={({ tube, body = '', delay, ...options }) =>
-      api('POST /tubes/:tube/jobs', { tube: tube!, body, query: { ...jobOptionsIn(options), delay } })}
-    done={({ id }) => `Put job ${id}.`}
+    call={({ tube, body = '', delay, ownId, debounceId, ...options }) =>
+      api('POST /tubes/:tube/jobs', {
+        tube: tube!,
+        body,
+        query: { ...jobOptionsIn(options), delay, ownId, debounceId }
+      })}
+    done={({ id, isNew }) => isNew ? `Put job ${id}.` : `Job ${id} already has this idempotency key. Nothing was put.`}
     next={({ tube }) => link('jobs', tube!)}>
     <Input name='tube' label='Tube' initial={tube ?? 'default'} required />
     <TextArea name='body' label='Body' />
     <JobOptions>
       <Input name='delay' label='Delay' placeholder='None' hint='Such as 30s or 2h.' />
     </JobOptions>
+    <Row>
+      <Input name='ownId' label='Idempotency key' placeholder='None' hint='The first job with this key stays.' />
+      <Input name='debounceId' label='Debounce id' placeholder='None' hint='Replaces the waiting job with this id.' />
+    </Row>
   </Action>
 }
 
@@ -33,19 +41,18 @@ export function JobOptions ({ children }: Parent): VNode {
     <Input name='ttr' label='Time to run' placeholder='60s' hint='For each attempt.' />
     <Input name='key' label='Key' placeholder='None' hint='Such as a tenant.' />
     <Input name='keep' label='Keep the result for' placeholder='Not at all' hint='Such as 1h; at most 7d.' />
+    <Input name='keepFailed' label='Cancel if buried for' placeholder='Never' hint='Such as 30d.' />
   </Row>
 }
 
 /** Reads the fields of {@link JobOptions}. */
-export function jobOptionsIn ({ priority, ttr, key, keep }: Values): QueryFor<'POST /tubes/:tube/jobs'> {
-  return { priority: numberOf(priority), ttr, key, keep }
+export function jobOptionsIn ({ priority, ttr, key, keep, keepFailed }: Values): QueryFor<'POST /tubes/:tube/jobs'> {
+  return { priority: numberOf(priority), ttr, key, keep, keepFailed }
 }
 
-/** A reserved job belongs to its worker, and a done job has ended. */
-export const canChange = ({ state }: Job): boolean => state !== 'reserved' && state !== 'done'
-
-export function JobActions ({ job }: { job: Job }): VNode {
-  const { id, tube, state, body } = job
+/** The actions for an unfinished job. A row of a table has no space for both Cancel and Delete. */
+export function JobActions ({ job, isShort }: { job: Job, isShort?: boolean }): VNode {
+  const { id, tube, state } = job
   const kick = <Action
     title={`Kick job ${id}`}
     submit='Kick'
@@ -54,26 +61,64 @@ export function JobActions ({ job }: { job: Job }): VNode {
     done={() => `Job ${id} is ready.`}>
     <p>The job becomes ready at once, and the next free worker gets it.</p>
   </Action>
-  const remove = <Action
-    title={`Delete job ${id}`}
-    submit='Delete job'
+  // The two differ only if the job, or another one of its flow, is running.
+  const showsCancel = !isShort || state === 'reserved' || isInFlow(job)
+  return <>
+    {(state === 'buried' || state === 'delayed') && <Opener label={`Kick job ${id}`} dialog={kick}>Kick</Opener>}
+    {showsCancel && <EndJob job={job} action='cancel' />}
+    {state !== 'reserved' && !(isShort && showsCancel) && <EndJob job={job} action='delete' />}
+  </>
+}
+
+const isInFlow = ({ parent, children }: Job): boolean => parent !== null || children > 0
+
+const endings = {
+  cancel: {
+    verb: 'Cancel',
+    past: 'Cancelled',
+    effect: 'The job ends for good. A worker that has it is told to stop, and its result is discarded.',
+    relatives: 'This includes those that are running.'
+  },
+  delete: {
+    verb: 'Delete',
+    past: 'Deleted',
+    effect: 'No worker will get this job.',
+    relatives: 'Those that are running may finish.'
+  }
+}
+
+function EndJob ({ job, action }: { job: Job, action: keyof typeof endings }): VNode {
+  const { id, tube, body } = job
+  const { verb, past, effect, relatives } = endings[action]
+  const dialog = <Action
+    title={`${verb} job ${id}`}
+    submit={`${verb} job`}
     isDestructive
     needs={onTube('Delete', tube)}
-    call={() => api('POST /jobs/:id/:action', { id, action: 'delete' })}
-    done={() => `Deleted job ${id}.`}
+    call={() => api('POST /jobs/:id/:action', { id, action })}
+    done={() => `${past} job ${id}.`}
     next={() => location.pathname + location.search.replace(/&?job=\d+/, '')}>
-    <p>No worker will get this job. This cannot be undone.</p>
-    {(job.parent !== null || job.children > 0) && <Notice tone='warning' title='The job is part of a flow.'>
+    <p>{effect} This cannot be undone.</p>
+    {isInFlow(job) && <Notice tone='warning' title='The job is part of a flow.'>
       {job.onChildFailure === 'run'
-        ? 'Its unfinished descendants are cancelled too, and its ancestors run without it.'
-        : 'All unfinished jobs of the flow are cancelled too.'}
+        ? `Its ancestors run without it, and its unfinished descendants are cancelled. ${relatives}`
+        : `All unfinished jobs of the flow are cancelled too. ${relatives}`}
     </Notice>}
     <BytesView label='Body' bytes={body} />
   </Action>
-  return <>
-    {(state === 'buried' || state === 'delayed') && <Opener label={`Kick job ${id}`} dialog={kick}>Kick</Opener>}
-    {canChange(job) && <Opener kind='danger' label={`Delete job ${id}`} dialog={remove}>Delete</Opener>}
-  </>
+  return <Opener kind='danger' label={`${verb} job ${id}`} dialog={dialog}>{verb}</Opener>
+}
+
+export function FindJob ({ tube }: { tube: string }): VNode {
+  return <Action
+    title={`Find a job of ${tube}`}
+    submit='Find'
+    needs={onTube('Read', tube)}
+    call={({ ownId }) => api('GET /tubes/:tube/own-ids/:ownId', { tube, ownId: ownId! })}
+    done={({ id }) => `Found job ${id}.`}
+    next={(_values, { id }) => `${link('jobs', tube)}?job=${id}`}>
+    <Input name='ownId' label='Idempotency key' required hint='The uniqueId or --own-id that the job was put with.' />
+  </Action>
 }
 
 export function KickAll ({ tube }: { tube: string }): VNode {
@@ -94,23 +139,24 @@ export function KickAll ({ tube }: { tube: string }): VNode {
   </Action>
 }
 
-export function PauseTube ({ tube: { name, pauseLeftMs } }: { tube: Tube }): VNode {
-  const isPaused = pauseLeftMs > 0
+export function PauseTube ({ name, isPaused }: { name: string, isPaused: boolean }): VNode {
   const verb = isPaused ? 'Resume' : 'Pause'
   const dialog = <Action
     title={`${verb} ${name}`}
     submit={verb}
     needs={onTube('Alter', name)}
-    call={({ duration = '0' }) => api('POST /tubes/:tube/pause', { tube: name, body: { duration } })}
+    call={({ duration }) =>
+      isPaused
+        ? api('POST /tubes/:tube/resume', { tube: name })
+        : api('POST /tubes/:tube/pause', { tube: name, body: { duration } })}
     done={() => isPaused ? 'Workers get jobs again.' : 'The tube is paused.'}>
     {isPaused
       ? <p>Workers get jobs again at once.</p>
       : <Input
         name='duration'
         label='Duration'
-        initial='10m'
-        required
-        hint='Workers get no new jobs for this long. Jobs can still be put.' />}
+        placeholder='Until it is resumed'
+        hint='Workers get no new jobs for this long, such as 10m. Jobs can still be put.' />}
   </Action>
   return <Opener icon={isPaused ? 'play' : 'pause'} dialog={dialog}>{verb}</Opener>
 }

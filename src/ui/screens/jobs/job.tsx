@@ -3,6 +3,7 @@ import type { VNode } from 'preact'
 import type { Job, JobStatus } from '../../../console/api/schemas/jobs.ts'
 import { Badge, Facts, Notice, type Tone } from '../../components/basics.tsx'
 import { BytesView, Excerpt, excerptBytes } from '../../components/bytes.tsx'
+import { Code } from '../../components/code.tsx'
 import { Dialog } from '../../components/dialog.tsx'
 import { Findings, Loaded } from '../../components/page.tsx'
 import { Table } from '../../components/table.tsx'
@@ -10,7 +11,7 @@ import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
 import { useList, usePolled } from '../../state/polling.ts'
 import { count, dateTime, duration } from '../../text/format.ts'
-import { canChange, JobActions } from './job-actions.tsx'
+import { JobActions } from './job-actions.tsx'
 
 /** The states, and the outcomes of done jobs. Those that need attention come first. */
 const tones = {
@@ -41,6 +42,13 @@ export function JobState ({ job }: { job: Job | JobStatus }): VNode {
   return <Badge tone={tones[stateOf(job)]}>{stateOf(job)}</Badge>
 }
 
+/** Shows the result of a done job in a table. Only a job that has completed can have an empty one. */
+export function JobResult ({ job }: { job: Job | JobStatus }): VNode {
+  if (job.resultDropped) return <Badge tone='warning'>result dropped</Badge>
+  if (job.result !== null) return <Excerpt bytes={job.result} />
+  return <span class='muted'>{stateOf(job) === 'done' ? 'empty' : 'no result'}</span>
+}
+
 export function JobDrawer ({ id }: { id: number }): VNode {
   const { change } = useAddress()
   const details = usePolled(api('GET /jobs/:id', { id }))
@@ -48,7 +56,7 @@ export function JobDrawer ({ id }: { id: number }): VNode {
     <div class='body'>
       <Loaded from={details}>{job => <Details job={job} />}</Loaded>
     </div>
-    {details.data && canChange(details.data) && <footer>
+    {details.data && details.data.state !== 'done' && <footer>
       <JobActions job={details.data} />
     </footer>}
   </Dialog>
@@ -66,18 +74,24 @@ function Details ({ job }: { job: Job }): VNode {
         <code>{job.lastError}</code>
       </p>
     </Notice>}
+    {job.stack !== null && <div class='part'>
+      <h3>Stack trace</h3>
+      <Code label='Stack trace' text={job.stack.replaceAll('\r\n', '\n')} />
+    </div>}
     {job.children > 0 && <Children job={job} />}
     <Facts
       facts={{
         State: <JobState job={job} />,
         Tube: <a href={link('jobs', job.tube)}>{job.tube}</a>,
         Key: job.key,
+        'Debounce id': job.debounceId,
         Parent: parent !== null && <a href={hrefWith({ job: parent })}>Job {parent}</a>,
         'If a child is buried': job.children > 0 && (job.onChildFailure === 'run' ? 'Runs anyway' : 'Waits for a kick'),
         [isDone ? 'Ended at' : 'Put at']: dateTime(job.createdMs),
         'Due in': state === 'delayed' && duration(job.remainingMs),
         'Reservation ends in': state === 'reserved' && duration(job.remainingMs),
         'Result is kept for': job.keepMs > 0 && duration(isDone ? job.remainingMs : job.keepMs),
+        'Cancelled if buried for': !isDone && job.keepFailedMs > 0 && duration(job.keepFailedMs),
         Attempts: job.attempts,
         ...!isDone && {
           Priority: count(job.priority),
@@ -118,8 +132,12 @@ function Children ({ job }: { job: Job }): VNode {
             { title: 'Tube', width: 140, isMinor: true, cell: child => child.tube },
             {
               title: 'Result, progress or error',
-              cell: ({ result, progress, lastError }) =>
-                (result ?? progress) === null ? lastError : <Excerpt bytes={result ?? progress} />
+              cell: child =>
+                child.verdict === 'done'
+                  ? <JobResult job={child} />
+                  : child.progress === null
+                  ? child.lastError
+                  : <Excerpt bytes={child.progress} />
             }
           ]} />}
     </Loaded>

@@ -17,15 +17,23 @@ const titles = {
 }
 
 /** Says why the tube hands out no jobs, if it does not. */
-export function Hold ({ tube: { heldBy, pauseLeftMs }, isShort }: { tube: Tube, isShort?: boolean }): VNode | null {
+export function Hold ({ tube, isShort }: { tube: Tube, isShort?: boolean }): VNode | null {
+  const { heldBy, pauseLeftMs, isPauseEndless } = tube
+  if (isPauseEndless) return <Badge tone='warning'>Paused</Badge>
   if (pauseLeftMs > 0) return <Badge tone='warning'>Paused for {duration(pauseLeftMs)}</Badge>
   if (heldBy === null || heldBy === 'pause') return null
   return <Badge tone='info'>Limited{!isShort && ` by ${titles[heldBy].toLowerCase()}`}</Badge>
 }
 
+/** A rate that an earlier version has stored has a burst without naming it, which an edit must keep. */
+const withBurst = (limits: TubeLimits): TubeLimits => ({
+  ...limits,
+  burst: limits.isStrict ? 0 : limits.burst || limits.rate
+})
+
 /** @param tube  undefined while the tube has no jobs, workers or limits */
 export function Limits ({ name, tube }: { name: string, tube: Tube | undefined }): VNode {
-  const limits = tube?.limits ?? undefined
+  const limits = tube?.limits ? withBurst(tube.limits) : undefined
   const fact = (limit: keyof typeof titles, text = count(limits![limit])) => ({
     [titles[limit]]: limits![limit] === 0
       ? <span class='muted'>No limit</span>
@@ -46,7 +54,7 @@ export function Limits ({ name, tube }: { name: string, tube: Tube | undefined }
               ...fact('concurrency'),
               ...fact('keyConcurrency'),
               ...fact('rate', `${count(limits.rate)} in ${duration(limits.perMs)}`),
-              [titles.burst]: limits.rate > 0 && count(limits.burst || limits.rate),
+              [titles.burst]: limits.burst > 0 && count(limits.burst),
               ...fact('attemptsMax')
             }} />
         </div>}
@@ -112,15 +120,15 @@ function EditLimits ({ tube, limits }: { tube: string, limits: TubeLimits | unde
           {field('keyConcurrency', 'The same for each key.')}
         </Row>
         <Row>
-          {field('rate', 'The most reservations in each period.')}
+          {field('rate', 'The most reservations in any period.')}
           {Number(rate) > 0 && <>
             <Input
               name='per'
               label='Period'
               initial={typedDuration(limits?.perMs)}
               placeholder='1s'
-              hint='Up to 60s.' />
-            {field('burst', 'What an idle tube saves up.', 'As the rate')}
+              hint='Up to 1d.' />
+            {field('burst', 'What an idle tube saves up. The rate is then an average.', 'None')}
           </>}
         </Row>
         {field('attemptsMax', 'A job that loses its worker or times out is buried after this many attempts.')}

@@ -83,7 +83,7 @@ export function JobCounts ({ countOf }: { countOf: (state: Job['state']) => Know
     <Stat label='Buried' note='wait for a kick' tone={Boolean(countOf('buried')) && 'bad'}>
       {count(countOf('buried'))}
     </Stat>
-    {ifAny('blocked', 'Blocked', 'wait for children')}
+    {ifAny('blocked', 'Blocked', 'wait for other jobs')}
     {ifAny('failed', 'Failed', 'have a buried child', 'bad')}
     {ifAny('done', 'Done', 'keep their results')}
   </Stats>

@@ -1,0 +1,43 @@
+/** `jobs cancel` ends unfinished jobs in any state, by their ids or by an idempotency key. */
+import { JobClient } from '../../client/jobs/job-client.ts'
+import type { Session } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { printJson, printLine } from '../terminal/output.ts'
+import { plural } from '../terminal/table.ts'
+import { type JobsFlags, parseJobIds } from './job-arguments.ts'
+import { findByOwnId } from './own-id.ts'
+
+const reasonsMax = 10
+
+/** @throws CliError  a job is finished or unknown; the first such job gives the exit code */
+export async function cancelJobs (
+  { cluster }: Session,
+  { ownId, json }: JobsFlags,
+  names: readonly string[]
+): Promise<void> {
+  if (ownId !== undefined && names.length > 1) throw new CliError('--own-id needs exactly one tube', exitCode.usage)
+  const client = new JobClient(cluster)
+  const ids = ownId === undefined ? parseJobIds(names) : [await findByOwnId(client, names[0]!, ownId)]
+  const results: Array<{ readonly id: number, readonly found: Awaited<ReturnType<JobClient['cancel']>> }> = []
+  try {
+    for (const id of ids) {
+      const found = await client.cancel(id)
+      results.push({ id, found })
+      if (found === 'cancelled' && json !== true) printLine(`job ${id} was cancelled`)
+    }
+  } finally {
+    // A script must learn what was cancelled before a failure.
+    if (json === true) printJson(results.map(({ id, found }) => ({ id, cancelled: found === 'cancelled' })))
+  }
+
+  const left = results.filter(({ found }) => found !== 'cancelled')
+  if (left.length === 0) return
+  const where = cluster.isSecured ? ' in the tubes on which this client has a right' : ''
+  const reasons = left.slice(0, reasonsMax).map(({ id, found }) =>
+    found === 'finished' ? `job ${id} has already ended` : `there is no job ${id}${where}`
+  )
+  throw new CliError(
+    `${plural(left.length, 'job')} cannot be cancelled: ${reasons.join('; ')}${left.length > reasonsMax ? '; …' : ''}`,
+    left[0]!.found === 'finished' ? exitCode.rejected : exitCode.notFound
+  )
+}

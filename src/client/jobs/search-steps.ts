@@ -1,0 +1,33 @@
+/** Takes several steps of a search, because one step examines few jobs and often finds none. */
+import type { JobClient, SearchStep, SeenJob } from './job-client.ts'
+
+export interface SearchBounds {
+  /** The search pauses after the step that reaches this many matches, so it can return more. */
+  readonly count: number
+  readonly stepsMax?: number
+}
+
+const bodiesBytesMax = 16 * 2 ** 20
+
+/**
+ * Unlike a single step, this does not count blocked and failed jobs as delayed.
+ * @returns the matches by ascending id, and a cursor unless the search has ended
+ */
+export async function searchSteps (
+  client: JobClient,
+  tube: string,
+  { text, state, cursor }: SearchStep,
+  { count, stepsMax = Infinity }: SearchBounds
+): Promise<{ jobs: SeenJob[], cursor: string | undefined }> {
+  const found = new Map<number, SeenJob>()
+  let [steps, bytes] = [0, 0]
+  do {
+    const step = await client.search(tube, { text, state, cursor })
+    for (const job of step.jobs.filter(job => state === undefined || job.state === state)) {
+      found.set(job.id, job)
+      bytes += job.body.length
+    }
+    cursor = step.cursor
+  } while (cursor !== undefined && found.size < count && bytes < bodiesBytesMax && ++steps < stepsMax)
+  return { jobs: [...found.values()].sort((a, b) => a.id - b.id), cursor }
+}
