@@ -48,7 +48,7 @@ export interface JobNodes<Node extends JobNode> {
   count(id: number, counter: Counter, change: number): void
 }
 
-export const isFinished = (state: NodeState): state is Ending =>
+export const isFinished = (state: NodeState | StoredStatus['state']): state is Ending =>
   state === 'done' || state === 'failed' || state === 'cancelled'
 
 /** Returns the number of children of each job of a new flow. */
@@ -65,9 +65,13 @@ export function childCounts (jobs: readonly NewFlowJob[]): number[] {
  */
 export function settle<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, outcome: Outcome): boolean {
   if (isFinished(job.state)) return false
-  if (job.state === 'blocked' && (outcome.to !== 'deleted' || outcome.isLate === true)) return false
+  if (job.state === 'blocked' && !appliesToBlocked(outcome)) return false
   const successor = successorOf(jobs, job)
-  const ending = successor !== undefined && outcome.to === 'ready' ? 'cancelled' : endingOf(jobs, job, outcome)
+  const ending = successor !== undefined && outcome.to === 'ready' ? 'cancelled' : endingOf(outcome, {
+    isHeld: job.state === 'reserved',
+    isOrphan: job.parent !== 0 && outcome.to !== 'deleted' && jobs.node(job.parent)!.state === 'cancelled',
+    parentRunsAnyway: job.parent !== 0 && job.policy === 'run'
+  })
   if (ending !== undefined) {
     end(jobs, job, { ending, outcome, interrupts: false })
   } else {
@@ -102,11 +106,22 @@ function successorOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node): No
   return jobs.debounced(job).find(({ state }) => state === 'blocked')
 }
 
-function endingOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, outcome: Outcome): Ending | undefined {
-  if (outcome.to === 'deleted') return job.state === 'reserved' || outcome.isLate === true ? 'done' : 'cancelled'
-  if (job.parent === 0) return undefined
-  if (jobs.node(job.parent)!.state === 'cancelled') return 'cancelled'
-  return outcome.to === 'buried' && job.policy === 'run' ? 'failed' : undefined
+/** A blocked job can only be cancelled. */
+export const appliesToBlocked = (outcome: Outcome): boolean => outcome.to === 'deleted' && outcome.isLate !== true
+
+interface Circumstances {
+  /** Whether the outcome comes from the job's reservation. */
+  readonly isHeld: boolean
+  /** Whether the job's parent was cancelled. It does not affect a deletion. */
+  readonly isOrphan: boolean
+  readonly parentRunsAnyway: boolean
+}
+
+/** Returns how an outcome finishes its job, or undefined if the job only moves. */
+export function endingOf (outcome: Outcome, { isHeld, isOrphan, parentRunsAnyway }: Circumstances): Ending | undefined {
+  if (outcome.to === 'deleted') return isHeld || outcome.isLate === true ? 'done' : 'cancelled'
+  if (isOrphan) return 'cancelled'
+  return outcome.to === 'buried' && parentRunsAnyway ? 'failed' : undefined
 }
 
 interface End {

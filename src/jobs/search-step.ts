@@ -26,17 +26,23 @@ export async function searchAll (limit: number, step: (cursor?: string) => Promi
  * Takes one step for a storage.
  * @param candidates  the topic's unfinished jobs after the cursor, by ascending id
  */
-export function searchStep (candidates: Iterable<SeenJob>, { text, state }: JobSearch): SearchPage {
-  const matches = jobMatcher(text)
+export function searchStep (candidates: Iterable<SeenJob>, search: JobSearch): SearchPage {
+  const matches = matching(search)
   const jobs: SeenJob[] = []
   let count = 0
   let bytes = 0
   for (const job of candidates) {
-    if ((state ?? job.state) === job.state && matches(job.body, job.lastError)) jobs.push(job)
+    if (matches(job)) jobs.push(job)
     bytes += job.body.length
     if (++count === searchBounds.stepJobsMax || bytes >= searchBounds.stepBytesMax) {
       return { jobs, cursor: String(job.id) }
     }
   }
   return { jobs }
+}
+
+/** Returns a test for the jobs that a search finds. */
+export function matching ({ text, state }: JobSearch): (job: SeenJob) => boolean {
+  const matches = jobMatcher(text)
+  return job => (state ?? job.state) === job.state && matches(job.body, job.lastError)
 }

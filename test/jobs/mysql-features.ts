@@ -33,7 +33,9 @@ function shiftClock (t: Test): Pick<SharedSubject, 'advance' | 'putBack' | 'wall
 export function mysqlFeatures (t: Test, server: MySQLServer): void {
   const { database } = server
   const prefix = 'features'
-  const tables = ['jobs', 'results', 'totals', 'flows', 'schedules'].map(name => `${prefix}_${name}`)
+  const tables = ['jobs', 'results', 'totals', 'flows', 'schedules', 'pauses', 'debounces'].map(name =>
+    `${prefix}_${name}`
+  )
   const open = async (t: Test, url = server.url, name = prefix): Promise<MySQLStorage> => {
     const storage = new MySQLStorage({ url, prefix: name })
     t.teardown(async () => await storage.close())
@@ -46,7 +48,7 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
   const start = async (t: Test): Promise<SharedSubject> => {
     await (await open(t)).put([newJob('a', { keepMs: 1 })])
     for (const table of tables) await database.run(`DELETE FROM ${table}`)
-    const counts = ['jobs', 'results', 'flows'].map(name => `(SELECT COUNT(*) FROM ${prefix}_${name})`)
+    const counts = ['jobs', 'results', 'flows', 'debounces'].map(name => `(SELECT COUNT(*) FROM ${prefix}_${name})`)
     const totals = `(SELECT COALESCE(ABS(SUM(results)) + ABS(SUM(bytes)), 0) FROM ${prefix}_totals)`
     return {
       ...shiftClock(t),
@@ -57,7 +59,7 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
   }
   const pair = [{ ...newJob('a'), parent: 1 }, newJob('b', { uniqueId: 'x' })]
 
-  featureConformance(t, start, ['results', 'flows', 'schedules'])
+  featureConformance(t, start, ['results', 'flows', 'schedules', 'control'])
   sharedFeatures(t, start, ['a', 'b'])
 
   t.test('over the budget, the oldest results go, and then new ones are dropped', async t => {
@@ -96,16 +98,18 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     const storage = await open(t)
     for (let round = 0; round < 3; round++) {
       await subject.advance(60_000)
-      await storage.finish({ id: await storage.putFlow(pair, 'fail'), topic: 'b' }, undefined, deleted)
+      const id = await storage.putFlow(pair.map(job => ({ ...job, keepMs: 1 })), 'fail')
+      await storage.finish({ id, topic: 'b' }, undefined, deleted)
     }
     t.equal(await numberOf(`SELECT COUNT(*) FROM ${prefix}_results`), 2)
   })
 
-  t.test('a flow that has lost a child to an older program can still be deleted', async t => {
+  t.test('a flow that has lost a child to an older program shows that, and can still be deleted', async t => {
     const subject = await start(t)
     const storage = await open(t)
     const root = await storage.putFlow(pair, 'fail')
     await database.run(`DELETE FROM ${prefix}_jobs WHERE id < ?`, [root])
+    t.match(await storage.children(root), [{ state: 'unknown' }])
     t.equal(await storage.finish({ id: root, topic: 'b' }, undefined, deleted), true)
     await storage.sweep(['b'])
     t.equal(await subject.leftovers(), 0)
@@ -148,10 +152,88 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     t.same([await putting, await storage.counts()], [ids, new Map()])
   })
 
+  t.test('a read that overlaps the end of a failed flow sees it before or after', async t => {
+    await start(t)
+    const detour = await Detour.open(t, server)
+    const [slow, storage] = [await open(t, detour.url), await open(t)]
+    const overlapping = async <T>(word: string, read: (root: number) => Promise<T>): Promise<T> => {
+      const root = await storage.putFlow(pair.map(job => ({ ...job, keepMs: hourMs })), 'fail')
+      await end(storage, (await take(storage, 'a'))[0], { to: 'buried' })
+      const [held, reading] = [detour.hold(word), read(root)]
+      const letGo = await held
+      await storage.cancel(root)
+      letGo()
+      return await reading
+    }
+    t.same(await overlapping('RECURSIVE', root => slow.status(root)), { state: 'cancelled' })
+    t.equal((await overlapping('RECURSIVE', () => slow.counts())).size, 0)
+    t.match(await overlapping('progress', root => slow.children(root)), [{ state: 'buried' }])
+    t.equal(await overlapping('parent_id', root => slow.find(root - 1)), undefined)
+  })
+
+  t.test('a debounced put that restarts after a newer one does not replace it', async t => {
+    await start(t)
+    const [slow, storage] = [await open(t), await open(t)]
+    const job = newJob('a', { debounceId: 'd' })
+    const { run } = MySQLConnection.prototype
+    let newer: number[] = []
+    MySQLConnection.prototype.run = async () => {
+      MySQLConnection.prototype.run = run
+      await database.rows('SELECT SLEEP(0.3)')
+      newer = await storage.put([job])
+      throw Object.assign(new Error('the connection is lost'), { fatal: true })
+    }
+    await slow.put([job])
+    t.same((await take(storage, 'a', 9)).map(({ id }) => id), newer)
+  })
+
+  t.test('puts whose commit takes effect but reports an error are not repeated', async t => {
+    await start(t)
+    const storage = await open(t)
+    const { run } = MySQLConnection.prototype
+    MySQLConnection.prototype.run = async function (sql, values) {
+      const result = await run.call(this, sql, values)
+      if (sql === 'COMMIT') throw Object.assign(new Error('Got error 1 during COMMIT'), { errno: 1180 })
+      return result
+    }
+    await Promise.all([1, 2].map(() => t.rejects(storage.put([newJob('a')]), { code: 'UNAVAILABLE' })))
+    t.match((await storage.counts()).get('a'), { ready: 2 })
+  })
+
+  t.test('a user who cannot add control keeps the rest, and obeys pauses once another program has added it', async t => {
+    await database.run('CREATE DATABASE limited')
+    await database.run('CREATE USER limited@localhost')
+    await database.run('GRANT SELECT, INSERT, UPDATE, DELETE ON limited.* TO limited@localhost')
+    const rootUrl = server.url.replace('/test?', '/limited?')
+    const root = await (await open(t, rootUrl, 'own')).putFlow(pair, 'fail')
+    await database.run('DROP TABLE limited.own_pauses, limited.own_debounces')
+    await database.run(`ALTER TABLE limited.own_jobs
+      DROP stack, DROP stack_bytes, DROP trace, DROP keep_failed_ms, DROP debounce_key`)
+    const warnings = t.capture(process, 'emitWarning', () => {})
+    const limited = await open(t, rootUrl.replace('root', 'limited'), 'own')
+    const refusal = { code: 'STORAGE_FAILED', message: /pauses, debounceId, .* the rights CREATE and ALTER/ }
+    t.match(warnings(), [{ args: [refusal.message] }])
+    await t.rejects(limited.setPaused('a', true), refusal)
+    for (const more of [{ debounceId: 'd' }, { keepFailedMs: 1 }]) {
+      await t.rejects(limited.put([newJob('a', more)]), refusal)
+    }
+    await end(limited, (await take(limited, 'a'))[0], { to: 'buried', error: 'broken', stack: 'ignored' })
+    t.same([(await limited.failed('b', 9)).length, await limited.cancel(root)], [1, 'cancelled'])
+    await limited.put([newJob('a', { trace: 'ignored', keepMs: hourMs })])
+
+    await (await open(t, rootUrl, 'own')).setPaused('a', true)
+    t.same(await take(limited, 'a'), [])
+    await limited.setPaused('a', false)
+    t.equal((await take(limited, 'a', 9)).length, 1)
+  })
+
   t.test('a program that could not add the columns notices when another one upgrades the tables', async t => {
     await open(t, server.url, 'old')
     await database.run(`ALTER TABLE old_jobs DROP kind, DROP keep_ms, DROP is_run, DROP last_error, DROP progress,
       MODIFY state ENUM('delayed', 'ready', 'reserved', 'buried') CHARACTER SET ascii NOT NULL`)
+    await database.run(
+      'ALTER TABLE old_jobs DROP stack, DROP stack_bytes, DROP trace, DROP keep_failed_ms, DROP debounce_key'
+    )
     await database.run('CREATE USER worker@localhost')
     await database.run('CREATE DATABASE older')
     await database.run('RENAME TABLE old_jobs TO older.old_jobs, old_about TO older.old_about')

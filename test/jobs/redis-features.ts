@@ -1,7 +1,9 @@
 /** Tests results, flows and schedules on a Redis that the caller has started. */
 import type { Test } from 'tap'
+import { jobBounds } from '../../src/base/domain/job-bounds.ts'
 import { timingOf } from '../../src/client/schedule-timing.ts'
 import { resultsMax } from '../../src/jobs/bounds.ts'
+import { RedisConnection } from '../../src/jobs/redis/connection.ts'
 import { keyNames } from '../../src/jobs/redis/lua.ts'
 import { scripts } from '../../src/jobs/redis/scripts.ts'
 import { RedisStorage } from '../../src/jobs/redis/storage.ts'
@@ -56,7 +58,7 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
     await server.call('CONFIG', 'SET', 'maxmemory', String(bytes))
   }
 
-  featureConformance(t, start, ['results', 'flows', 'schedules'])
+  featureConformance(t, start, ['results', 'flows', 'schedules', 'control'])
   sharedFeatures(t, start, isCluster ? ['a'] : ['a', '{订}:'])
 
   t.test('programs that set one schedule on different topics at once leave it on one', async t => {
@@ -108,13 +110,94 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
     }
   })
 
-  t.test('a new job has a status while the statistics of another program unlist its topic', async t => {
+  t.test('every program finds a job whose topic an older program has unlisted', async t => {
     await start(t)
-    const storage = await connect(t)
-    const [id] = await storage.put([newJob('a', { keepMs: hourMs })]) as [number]
+    const [storage, other] = [await connect(t), await connect(t)]
     const root = await storage.putFlow([{ ...newJob('a'), parent: 1 }, newJob('a')], 'fail')
     await server.call('SREM', 'ringmq:topics', 'a')
-    t.same([await storage.status(id), await storage.status(root)], [{ state: 'pending' }, { state: 'pending' }])
+    t.match([await other.children(root), await other.find(root)], [{ length: 1 }, { id: root }])
+    t.same([await other.status(root), [...(await other.counts()).keys()]], [{ state: 'pending' }, ['a']])
+    await until(async () => await server.call('SCARD', 'ringmq:topics') === ':1', 'older programs see it again')
+    await server.call('DEL', 'ringmq:topics')
+    await server.call('DEL', 'ringmq:leases')
+    const worker = await connect(t)
+    await take(worker, 'a')
+    t.equal((await worker.children(root)).length, 1, 'a worker registers a topic that was lost altogether')
+  })
+
+  t.test('an empty topic leaves the registry, unless a put overlaps any step of that', async t => {
+    const connection = await RedisConnection.open({ url: server.url, isCluster, timeoutMs: 10_000 })
+    t.teardown(() => connection.close())
+    const { registry } = new RedisTopics(connection, 'ringmq')
+    const storage = await connect(t)
+    for (const step of [1, 2, undefined]) {
+      await server.call('FLUSHALL')
+      await server.call('ZADD', 'ringmq:leases', '0', 'a')
+      await registry.remember(['a'])
+      let checks = 0
+      await registry.prune(async () => {
+        if (++checks === step) await storage.put([newJob('a')])
+        return false
+      })
+      t.same(await registry.list(), step === undefined ? [] : ['a'])
+    }
+  })
+
+  t.test('a flow that fills the memory is stored and found, and a batch never hides that it stored jobs', async t => {
+    await start(t)
+    const storage = await connect(t)
+    const { runAt } = RedisTopics.prototype
+    RedisTopics.prototype.runAt = async function (name, ...rest) {
+      const [response] = await Promise.all([
+        runAt.call(this, name, ...rest),
+        name.startsWith('put') && this.request((client: any) => client.config('SET', 'maxmemory', 1))
+      ])
+      return response
+    }
+    const root = await storage.putFlow([{ ...newJob('a'), parent: 1 }, newJob('a')], 'fail')
+    const other = await connect(t)
+    await t.rejects(other.put([newJob('b')]), { code: 'QUEUE_FULL' })
+    t.equal((await other.children(root)).length, 1)
+    await other.setPaused('a', true)
+    t.equal(await other.cancel(root), 'cancelled')
+    await limitMemory(t, 0)
+    const putting = storage.put([newJob('b'), newJob('c')])
+    await (isCluster ? t.rejects(putting, { code: 'UNAVAILABLE', message: /\["b"\] were stored/ }) : putting)
+    t.same([...(await other.counts()).keys()].sort(), isCluster ? ['b'] : ['b', 'c'])
+  })
+
+  t.test('a debounced put that arrives after a newer one does not replace it', async t => {
+    await start(t)
+    const storage = await connect(t)
+    const job = newJob('a', { debounceId: 'd' })
+    await server.call('SET', 'ringmq:ids', '5')
+    const newer = await storage.put([job])
+    await server.call('SET', 'ringmq:ids', '4')
+    await storage.put([job])
+    t.same((await take(storage, 'a', 9)).map(({ id }) => id), newer)
+  })
+
+  t.test('the statuses of a thousand jobs take a few scripts', async t => {
+    await start(t)
+    const ids = await (await connect(t)).put(Array.from({ length: 999 }, (_, index) => newJob('ab'[index % 2]!)))
+    const calls = t.capture(RedisTopics.prototype, 'run', RedisTopics.prototype.run)
+    const statuses = await (await connect(t)).statuses([5000, ...ids].map(id => ({ id })))
+    t.same(statuses.map(({ state }) => state), ['unknown', ...ids.map(() => 'pending')])
+    t.ok(calls().length < 10)
+  })
+
+  t.test('beyond the budget for stack traces, only the error is stored', async t => {
+    await start(t)
+    const storage = await connect(t)
+    await storage.put([newJob('a'), newJob('a')])
+    await server.call('SET', 'ringmq:{topic:a}:stackBytes', String(jobBounds.stacksBytesMax - 5))
+    for (const job of await storage.claim(['a'], 2, 'token')) {
+      await storage.finish(job, 'token', { to: 'buried', error: 'broken', stack: 'here' })
+    }
+    t.same((await storage.first('a', 'buried', 2)).map(job => [job.lastError, job.stack]), [
+      ['broken', 'here'],
+      ['broken', undefined]
+    ])
   })
 
   t.test('beyond the budget, a new result outlasts older ones that are kept for longer', async t => {

@@ -16,6 +16,8 @@ export interface Result {
   readonly affectedRows: number
 }
 
+export const idsOf = (rows: readonly Row[]): number[] => rows.map(row => Number(row['id']))
+
 export interface Session {
   rows(sql: string, values?: readonly Value[]): Promise<Row[]>
   run(sql: string, values?: readonly Value[]): Promise<Result>

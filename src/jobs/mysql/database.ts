@@ -33,12 +33,14 @@ const transientErrors: ReadonlySet<number> = new Set([
   1053,
   1927,
   4031, // the server is shutting down, or is closing this connection
+  2006,
+  2013, // a proxy has lost its connection to the server
   ...rejectionCodes
 ])
 /** The errors for a full disk and a full table. */
 const fullErrors: ReadonlySet<number> = new Set([1021, 1114])
 
-type Work<T> = (session: Session, onCommit: () => void) => Promise<T>
+type Work<T> = (session: Session, onCommit: () => void, isRetry: boolean) => Promise<T>
 
 /** Each call in flight has a connection of its own, so the caller limits their number. */
 export class MySQLDatabase {
@@ -96,12 +98,26 @@ export class MySQLDatabase {
   }
 
   /** Runs `work` in a transaction. It may be retried from the beginning, so it must have no other side effects. */
-  async transact<T> (work: (session: Session) => Promise<T>): Promise<T> {
-    return await this.#request(async (session, onCommit) => {
+  async transact<T> (work: (session: Session, isRetry: boolean) => Promise<T>): Promise<T> {
+    return await this.#request(async (session, onCommit, isRetry) => {
       await session.run('START TRANSACTION')
-      const result = await work(session)
+      const result = await work(session, isRetry)
       onCommit()
-      await session.run('COMMIT')
+      await session.run('COMMIT').catch(error => {
+        // Any other error may come from a proxy or from replication, after the transaction has taken effect.
+        throw rejectionCodes.has(errnoOf(error)) || errnoOf(error) <= 0 ? error : failure(error, 'UNAVAILABLE')
+      })
+      return result
+    })
+  }
+
+  /** Runs queries that all see the database at the same moment. */
+  async snapshot<T> (read: (session: Session) => Promise<T>): Promise<T> {
+    return await this.#request(async session => {
+      await session.run('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ')
+      await session.run('START TRANSACTION')
+      const result = await read(session)
+      await session.run('ROLLBACK')
       return result
     })
   }
@@ -109,18 +125,23 @@ export class MySQLDatabase {
   /** @param work  must call `onCommit` before it sends a statement that cannot be rolled back */
   async #request<T> (work: Work<T>, retryMs = this.#options.timeoutMs): Promise<T> {
     let isUndone = true
+    let isRetry = false
+    // Waiting for space would hold up the program's later calls, which may be those that free it.
+    const canRetry = (error: unknown): boolean =>
+      isUndone && isRetriable(error) && (error as RingMQError).code !== 'QUEUE_FULL'
     return await retrying(retryMs, async inTime => {
       isUndone = true
       try {
         return await this.#try(async session =>
           await work(session, () => {
             isUndone = false
-          }), inTime)
+          }, isRetry), inTime)
       } catch (error) {
+        isRetry = true
         isUndone ||= rejectionCodes.has(errnoOf(error))
         throw failure(error)
       }
-    }, error => isUndone && isRetriable(error))
+    }, canRetry)
   }
 
   /** Makes one attempt. After an error the connection is closed, so that the server rolls back any open transaction. */
@@ -165,9 +186,11 @@ function isTransient (error: unknown): boolean {
   return !isCertificateProblem(error) && (code !== undefined || fatal === true)
 }
 
-function failure (error: unknown): RingMQError {
+const codeOf = (error: unknown): RingMQError['code'] =>
+  fullErrors.has(errnoOf(error)) ? 'QUEUE_FULL' : isTransient(error) ? 'UNAVAILABLE' : 'STORAGE_FAILED'
+
+function failure (error: unknown, code = codeOf(error)): RingMQError {
   if (error instanceof RingMQError) return error
-  const code = fullErrors.has(errnoOf(error)) ? 'QUEUE_FULL' : isTransient(error) ? 'UNAVAILABLE' : 'STORAGE_FAILED'
   const canRetry = code !== 'STORAGE_FAILED'
   return new RingMQError(code, `the database: ${messageOf(error)}`, { canRetry, cause: error })
 }

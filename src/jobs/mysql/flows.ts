@@ -6,13 +6,15 @@
  * cancellation that walks down the tree cannot deadlock with a completion that walks up. Claims and sweeps take no such
  * lock, because they never change whether a job is finished, buried or blocked.
  */
-import type { RingMQError } from '../../client/errors/error.ts'
-import type { Row, Session } from './connection.ts'
+import { idsOf, type Session } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
-import { heldBy, moveStatement, type Sql } from './moves.ts'
+import type { MySQLDebounces } from './debounces.ts'
+import { appliesToBlocked, endingOf } from '../flow-rules.ts'
+import { moveStatement, type Sql, unblockStatement } from './moves.ts'
 import type { MySQLPuts } from './puts.ts'
 import type { Ending, MySQLResults } from './results.ts'
-import { type Kind, type MySQLTables, now } from './tables.ts'
+import type { Kind, MySQLTables } from './tables.ts'
+import type { AddedJob } from '../storage-control.ts'
 import type { ChildFailurePolicy, NewFlowJob } from '../storage-features.ts'
 import type { Outcome } from '../storage.ts'
 
@@ -24,113 +26,148 @@ interface Place {
   readonly runsAnyway: boolean
 }
 
+/** What to do with a job if it meets a condition. */
+export interface Change {
+  readonly condition: Sql
+  readonly token?: string | undefined
+  readonly outcome: Outcome
+  /** Whether a cancellation also ends the job's reserved relatives. */
+  readonly interrupts?: boolean
+}
+
 const isUnfinished = "state IN ('open', 'buried')"
-const isExpiredOrphan = `kind = 'orphan' AND sort_key <= ${now}`
 
 export class MySQLFlows {
   readonly #database: MySQLDatabase
   readonly #tables: MySQLTables
   readonly #puts: MySQLPuts
   readonly #results: MySQLResults
+  readonly #debounces: MySQLDebounces
 
-  constructor (database: MySQLDatabase, tables: MySQLTables, puts: MySQLPuts, results: MySQLResults) {
+  constructor (
+    database: MySQLDatabase,
+    tables: MySQLTables,
+    puts: MySQLPuts,
+    results: MySQLResults,
+    debounces: MySQLDebounces
+  ) {
     this.#database = database
     this.#tables = tables
     this.#puts = puts
     this.#results = results
+    this.#debounces = debounces
   }
 
-  async put (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
+  async put (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
+    await this.#tables.prepareFor(jobs)
     await this.#tables.upgrade()
     const { topic, uniqueId } = jobs.at(-1)!
+    return await this.#database.transact(async session => {
+      const known = uniqueId === undefined ? undefined : await this.#puts.holderOf(session, topic, uniqueId)
+      return { id: known ?? await this.insert(session, jobs, onChildFailure), isNew: known === undefined }
+    })
+  }
+
+  /** Inserts a flow whose unique id the transaction has found free. @returns the id of the root */
+  async insert (session: Session, jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
     const parents = new Set(jobs.map(({ parent }) => parent))
     const rows = jobs.map((job, index) => ({
       ...job,
       kind: job.parent === undefined ? 'root' as const : 'child' as const,
       isBlocked: parents.has(index)
     }))
-    return await this.#database.transact(async session => {
-      const known = uniqueId === undefined ? undefined : await this.#puts.holderOf(session, topic, uniqueId)
-      if (known !== undefined) return known
-      const ids = await this.#puts.insert(session, rows, true)
-      const root = ids.at(-1)!
-      const places = jobs.map(({ parent }, index) => [
-        ids[index]!,
-        root,
-        parent === undefined ? null : ids[parent]!,
-        Number(onChildFailure === 'run')
-      ])
-      await session.run(`INSERT INTO ${this.#tables.flows} (id, root_id, parent_id, runs_anyway) VALUES ?`, [places])
-      return root
+    const ids = await this.#puts.insert(session, rows, true)
+    const root = ids.at(-1)!
+    const places = jobs.map(({ parent }, index) => [
+      ids[index]!,
+      root,
+      parent === undefined ? null : ids[parent]!,
+      Number(onChildFailure === 'run')
+    ])
+    await session.run(`INSERT INTO ${this.#tables.flows} (id, root_id, parent_id, runs_anyway) VALUES ?`, [places])
+    return root
+  }
+
+  /** Changes a job of any kind. @returns false if nothing has changed */
+  async finish (id: number, change: Change): Promise<boolean> {
+    const tables = this.#tables
+    // A plain job takes one statement. Without the column, all jobs are plain until another program has upgraded.
+    const isPlain = tables.has('kind') ? 'kind IS NULL' : `(SELECT version FROM ${tables.about}) = 1`
+    const { token, outcome, condition: [condition, values] } = change
+    const move = moveStatement(tables, id, token, outcome, [`${condition} AND ${isPlain}`, values])
+    if ((await this.#database.run(...move)).affectedRows === 1) return true
+    return await tables.checkUpgraded() && await this.#database.transact(async session => {
+      const locked = await this.#lock(session, id)
+      // A put may commit the job just now, and it must not change without its locks.
+      if (locked === undefined) return false
+      const { place, keys } = locked
+      const isChanged = await this.#change(session, id, place, change)
+      await this.#debounces.settle(session, keys)
+      return isChanged
     })
   }
 
-  /** As `JobStorage.finish`, for a job of any kind. */
-  async finish (id: number, token: string | undefined, outcome: Outcome): Promise<boolean> {
-    return await this.#finish(id, token, outcome, heldBy(token)).catch(async (error: RingMQError) => {
-      if (error.code !== 'QUEUE_FULL' || outcome.to !== 'deleted' || outcome.result === undefined) throw error
-      return await this.#finish(id, token, { to: 'deleted', isResultDropped: true }, heldBy(token))
-    })
+  /** Cancels a job in any state if it meets the condition. @returns false if nothing has changed */
+  async cancel (id: number, condition = 'TRUE'): Promise<boolean> {
+    return await this.finish(id, { condition: [condition, []], outcome: { to: 'deleted' }, interrupts: true })
   }
 
-  /** Cancels those of the jobs that are orphans, and whose reservation has expired. */
-  async cancelExpiredOrphans (ids: readonly number[]): Promise<void> {
-    const rows = await this.#database.rows(
-      `SELECT id FROM ${this.#tables.jobs} WHERE id IN (?) AND ${isExpiredOrphan}`,
-      [ids]
-    )
-    for (const id of idsOf(rows)) await this.#finish(id, undefined, { to: 'deleted' }, [isExpiredOrphan, []])
-  }
-
-  /** Returns the parents of children, by the child's id. */
-  async parentsOf (ids: readonly number[]): Promise<Map<number, number>> {
-    if (ids.length === 0) return new Map()
-    const rows = await this.#database.rows(`SELECT id, parent_id FROM ${this.#tables.flows} WHERE id IN (?)`, [ids])
-    return new Map(rows.map(row => [Number(row['id']), Number(row['parent_id'])]))
-  }
-
-  async #finish (id: number, token: string | undefined, outcome: Outcome, [isHeld, holder]: Sql): Promise<boolean> {
+  async #change (session: Session, id: number, place: Place | undefined, change: Change): Promise<boolean> {
     const { jobs, flows } = this.#tables
-    return await this.#database.transact(async session => {
-      const place = await this.#lockFlow(session, id)
-      const [job] = await session.rows(`SELECT kind, state FROM ${jobs} WHERE id = ? AND ${isHeld} FOR UPDATE`, [
-        id,
-        ...holder
-      ])
-      if (job === undefined || (job['state'] === 'blocked' && outcome.to !== 'deleted')) return false
-      const kind = job['kind'] as Kind | null
-      const ending = endingOf(kind, place?.runsAnyway === true, token, outcome)
-      if (ending === undefined) {
-        await session.run(...moveStatement(this.#tables, id, token, outcome, ['TRUE', []]))
-        if (place !== undefined && (job['state'] === 'buried') !== (outcome.to === 'buried')) {
-          await session.run(
-            `UPDATE ${flows} SET state = '${outcome.to === 'buried' ? 'buried' : 'open'}' WHERE id = ?`,
-            [id]
-          )
-        }
-      } else if (place === undefined) await this.#results.store(session, [id], ending)
-      else await this.#end(session, place, kind === 'orphan', ending)
-      return true
+    const { token, outcome, condition: [condition, values], interrupts = false } = change
+    const [job] = await session.rows(`SELECT kind, state FROM ${jobs} WHERE id = ? AND ${condition} FOR UPDATE`, [
+      id,
+      ...values
+    ])
+    if (job === undefined || (job['state'] === 'blocked' && !appliesToBlocked(outcome))) return false
+    const kind = job['kind'] as Kind | null
+    const ending = kind === null ? undefined : endingOf(outcome, {
+      isHeld: token !== undefined,
+      isOrphan: kind === 'orphan',
+      parentRunsAnyway: kind === 'child' && place?.runsAnyway === true
     })
+    if (ending === undefined) {
+      await session.run(...moveStatement(this.#tables, id, token, outcome, ['TRUE', []]))
+      if (place !== undefined && (job['state'] === 'buried') !== (outcome.to === 'buried')) {
+        await session.run(
+          `UPDATE ${flows} SET state = '${outcome.to === 'buried' ? 'buried' : 'open'}' WHERE id = ?`,
+          [id]
+        )
+      }
+    } else if (place === undefined) await this.#results.store(session, [id], { ...outcome, state: ending })
+    else await this.#end(session, place, { ...outcome, state: ending }, { isOrphan: kind === 'orphan', interrupts })
+    return true
   }
 
-  /** @returns undefined if the job is in no flow */
-  async #lockFlow (session: Session, id: number): Promise<Place | undefined> {
-    const { flows } = this.#tables
-    const [row] = await session.rows(`SELECT root_id, parent_id, runs_anyway FROM ${flows} WHERE id = ?`, [id])
+  /** Locks the job's flow or its debounce id. No job has both. */
+  async #lock (session: Session, id: number): Promise<{ place?: Place, keys: Buffer[] } | undefined> {
+    const { jobs, flows, hasControl } = this.#tables
+    const [row] = await session.rows(
+      `SELECT root_id, parent_id, runs_anyway ${hasControl ? ', debounce_key' : ''}
+      FROM ${jobs} LEFT JOIN ${flows} USING (id) WHERE id = ?`,
+      [id]
+    )
     if (row === undefined) return undefined
+    const keys = [row['debounce_key']].filter(key => Buffer.isBuffer(key))
+    await this.#debounces.lock(session, keys)
+    if (row['root_id'] === null) return { keys }
     const root = Number(row['root_id'])
     await session.rows(`SELECT id FROM ${flows} WHERE id = ? FOR UPDATE`, [root])
     const parent = row['parent_id'] === null ? undefined : Number(row['parent_id'])
-    return { id, root, parent, runsAnyway: Number(row['runs_anyway']) === 1 }
+    return { keys, place: { id, root, parent, runsAnyway: Number(row['runs_anyway']) === 1 } }
   }
 
   /** Finishes a job of a flow, with everything that follows from it. */
-  async #end (session: Session, place: Place, isOrphan: boolean, ending: Ending): Promise<void> {
-    const { jobs, flows } = this.#tables
+  async #end (
+    session: Session,
+    place: Place,
+    ending: Ending,
+    { isOrphan, interrupts }: { readonly isOrphan: boolean, readonly interrupts: boolean }
+  ): Promise<void> {
+    const { flows } = this.#tables
     const { id, root, parent, runsAnyway } = place
     const cancelsOthers = ending.state === 'cancelled' && !isOrphan
-    const ended = cancelsOthers ? await this.#cancellable(session, runsAnyway ? id : root) : [id]
+    const ended = cancelsOthers ? await this.#cancellable(session, runsAnyway ? id : root, interrupts) : [id]
     await session.run(`UPDATE ${flows} FORCE INDEX (PRIMARY) SET state = 'finished' WHERE id IN (?)`, [ended])
 
     const describe = (where: string): string => `
@@ -144,12 +181,7 @@ export class MySQLFlows {
     )
     const complete = neighbours.filter(row => row['open_child'] === null)
     if (complete.some(row => Number(row['id']) === parent && row['state'] === 'open')) {
-      // If the clock was set back, the parent still waits no longer than its delay.
-      await session.run(
-        `UPDATE ${jobs} SET state = IF(wait_ms > 0 AND sort_key > ${now}, 'delayed', 'ready'),
-          sort_key = IF(state = 'ready', priority, LEAST(sort_key, ${now} + wait_ms)) WHERE id = ?`,
-        [parent!]
-      )
+      await session.run(...unblockStatement(this.#tables, [parent!]))
     }
     if (cancelsOthers || isOrphan || id === root) await this.#forgetIfFinished(session, root)
     const released = complete.filter(row =>
@@ -158,8 +190,8 @@ export class MySQLFlows {
     await this.#results.store(session, ended, ending, idsOf(released))
   }
 
-  /** Locks the unfinished jobs from `top` down, and makes the reserved ones orphans. @returns the others */
-  async #cancellable (session: Session, top: number): Promise<number[]> {
+  /** Locks the unfinished jobs from `top` down, and makes orphans of those that stay reserved. @returns the others */
+  async #cancellable (session: Session, top: number, interrupts: boolean): Promise<number[]> {
     const { jobs, flows } = this.#tables
     const ids: number[] = []
     for (let level = [top]; level.length > 0;) {
@@ -176,7 +208,7 @@ export class MySQLFlows {
     const rows = await session.rows(`SELECT id, state FROM ${jobs} FORCE INDEX (PRIMARY) WHERE id IN (?) FOR UPDATE`, [
       ids
     ])
-    const orphans = new Set(idsOf(rows.filter(({ state }) => state === 'reserved')))
+    const orphans = new Set(idsOf(rows.filter(({ state }) => state === 'reserved' && !interrupts)))
     if (orphans.size > 0) {
       await session.run(`UPDATE ${jobs} FORCE INDEX (PRIMARY) SET kind = 'orphan' WHERE id IN (?)`, [[...orphans]])
     }
@@ -192,24 +224,4 @@ export class MySQLFlows {
     const ids = idsOf(await session.rows(`SELECT id ${ofFlow} AND state = 'finished'`, [root]))
     await session.run(`DELETE ${flows} FROM ${flows} FORCE INDEX (PRIMARY) WHERE id IN (?)`, [ids])
   }
-}
-
-const idsOf = (rows: readonly Row[]): number[] => rows.map(row => Number(row['id']))
-
-/** Returns how a job finishes, or undefined if it moves or is deleted as a plain job is. */
-function endingOf (
-  kind: Kind | null,
-  runsAnyway: boolean,
-  token: string | undefined,
-  outcome: Outcome
-): Ending | undefined {
-  if (kind === null) return undefined
-  if (outcome.to === 'deleted') {
-    if (token === undefined) return { state: 'cancelled' }
-    return { state: 'done', result: outcome.result, isResultDropped: outcome.isResultDropped }
-  }
-  if (kind === 'orphan') return { state: 'cancelled' }
-  return outcome.to === 'buried' && kind === 'child' && runsAnyway
-    ? { state: 'failed', error: outcome.error }
-    : undefined
 }

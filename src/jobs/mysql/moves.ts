@@ -1,5 +1,6 @@
-/** The statement that moves a job in MySQL to another state, or deletes it. */
+/** The statements that move jobs in MySQL to another state, or delete them. */
 import type { Value } from './connection.ts'
+import { packStack } from './stacks.ts'
 import { type MySQLTables, now } from './tables.ts'
 import { isPostponed, type Outcome } from '../storage.ts'
 
@@ -11,6 +12,13 @@ export const heldBy = (token: string | undefined): Sql =>
   token === undefined
     ? ["state <> 'reserved'", []]
     : [`state = 'reserved' AND token = ? AND sort_key > ${now}`, [Buffer.from(token)]]
+
+/** If the clock was set back, a job still waits no longer than its delay. */
+export const unblockStatement = ({ jobs }: MySQLTables, ids: readonly number[]): Sql => [
+  `UPDATE ${jobs} FORCE INDEX (PRIMARY) SET state = IF(wait_ms > 0 AND sort_key > ${now}, 'delayed', 'ready'),
+    sort_key = IF(state = 'ready', priority, LEAST(sort_key, ${now} + wait_ms)) WHERE id IN (?) AND state = 'blocked'`,
+  [ids]
+]
 
 /** The statement changes one row if the job meets the condition, and none otherwise. */
 export function moveStatement (
@@ -25,15 +33,21 @@ export function moveStatement (
   const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
   const priority = outcome.priority ?? null
   const [state, key, ...keys] = outcome.to === 'buried'
-    ? ['buried', '0']
+    ? ['buried', tables.has('stack') ? `COALESCE(${now} + keep_failed_ms, 0)` : '0']
     : delayMs > 0
     ? ['delayed', `${now} + ?`, delayMs]
     : ['ready', 'COALESCE(?, priority)', priority]
-  const errors = tables.has('kind') ? [outcome.error === undefined ? null : Buffer.from(outcome.error)] : []
+  const { error, stack } = outcome
+  const errors: Value[] = tables.has('kind') ? [error === undefined ? null : Buffer.from(error)] : []
+  const setsStack = error !== undefined && tables.has('stack')
+  if (setsStack) {
+    errors.push(...stack === undefined ? [null, null] : [packStack(error, stack), Buffer.byteLength(stack)])
+  }
   // MySQL assigns columns from left to right, so those that depend on the old state must come before `state`.
   return [
     `UPDATE ${tables.jobs} SET ${tables.set('crashes', "crashes = IF(state = 'buried', 0, crashes)")}
       ${tables.set('kind', 'progress = NULL, last_error = COALESCE(?, last_error)')}
+      ${setsStack ? 'stack = ?, stack_bytes = ?,' : ''}
       attempts = IF(state = 'buried', 0, attempts - ?), state = '${state}', sort_key = ${key},
       priority = COALESCE(?, priority), wait_ms = ?, token = NULL
     ${where}`,

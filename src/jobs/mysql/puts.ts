@@ -1,9 +1,12 @@
 /** Inserts jobs into MySQL, in as few statements as their sizes and unique ids allow. */
+import { systemClock } from '../../base/clock.ts'
 import { RingMQError } from '../../client/errors/error.ts'
-import type { Session, Value } from './connection.ts'
+import { idsOf, type Session, type Value } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
+import { debounceKeyOf, type MySQLDebounces } from './debounces.ts'
 import type { Sql } from './moves.ts'
 import { type Kind, type MySQLTables, now } from './tables.ts'
+import type { AddedJob } from '../storage-control.ts'
 import type { NewJob } from '../storage.ts'
 
 export interface JobRow extends NewJob {
@@ -15,13 +18,13 @@ export interface JobRow extends NewJob {
 /** A call of `put` that shares its transaction with others. */
 interface Put {
   readonly jobs: readonly NewJob[]
-  readonly resolve: (ids: number[]) => void
+  readonly resolve: (added: AddedJob[]) => void
   readonly reject: (error: unknown) => void
 }
 
 /** Limits the total size of the jobs in one statement, in which each byte takes two characters. */
 const statementBytesMax = 2 ** 20
-/** The size of a job without its body and its topic. */
+/** The size of a job without its body, its topic and its trace context. */
 const rowBytes = 300
 /**
  * Larger bodies are stored in two parts, because MariaDB's default packet limit cannot hold 16 MiB plus a statement.
@@ -35,15 +38,17 @@ const packetOverheadBytes = 2048
 export class MySQLPuts {
   readonly #database: MySQLDatabase
   readonly #tables: MySQLTables
+  readonly #debounces: MySQLDebounces
   readonly #puts: Put[] = []
 
-  constructor (database: MySQLDatabase, tables: MySQLTables) {
+  constructor (database: MySQLDatabase, tables: MySQLTables, debounces: MySQLDebounces) {
     this.#database = database
     this.#tables = tables
+    this.#debounces = debounces
   }
 
   /** Stores jobs. Calls that start in the same microtask share a transaction. */
-  async put (jobs: readonly NewJob[]): Promise<number[]> {
+  async put (jobs: readonly NewJob[]): Promise<AddedJob[]> {
     return await new Promise((resolve, reject) => {
       if (this.#puts.push({ jobs, resolve, reject }) === 1) queueMicrotask(() => this.#putAll(this.#puts.splice(0)))
     })
@@ -54,6 +59,22 @@ export class MySQLPuts {
    * @param areNew  whether the caller has found their unique ids free. If one is taken since, the transaction restarts.
    */
   async insert (session: Session, jobs: readonly JobRow[], areNew = false): Promise<number[]> {
+    return (await this.#add(session, jobs, areNew)).map(({ id }) => id)
+  }
+
+  /** As {@link holderOf}, without a lock. A job moves to the results and never back, so this order misses none. */
+  async findId (topic: string, uniqueId: string): Promise<number | undefined> {
+    const tables = this.#tables
+    await tables.add('unique_id')
+    const key = [Buffer.from(topic), Buffer.from(uniqueId)]
+    const [job] = idsOf(
+      await this.#database.rows(`SELECT id FROM ${tables.jobs} WHERE topic = ? AND unique_id = ?`, key)
+    )
+    if (job !== undefined || !await tables.checkUpgraded()) return job
+    return idsOf(await this.#database.rows(this.#resultQuery, key))[0]
+  }
+
+  async #add (session: Session, jobs: readonly JobRow[], areNew: boolean): Promise<AddedJob[]> {
     // The ids of one statement are `step` apart, which is more than 1 if several servers accept writes.
     const [row] = await session.rows(
       `SELECT @@auto_increment_increment AS step, @@max_allowed_packet AS packet, version FROM ${this.#tables.about}`
@@ -62,12 +83,12 @@ export class MySQLPuts {
     const packetBytesMax = Number(row!['packet'])
     checkBodies(jobs, packetBytesMax)
     const bytesMax = Math.min(statementBytesMax, packetBytesMax / 4)
-    const ids: number[] = []
+    const added: AddedJob[] = []
     for (const group of statementsOf(jobs, bytesMax)) {
       const [{ topic, body, uniqueId }] = group as [JobRow]
       const known = uniqueId === undefined || areNew ? undefined : await this.holderOf(session, topic, uniqueId)
       if (known !== undefined) {
-        ids.push(known)
+        added.push({ id: known, isNew: false })
         continue
       }
       const { insertId } = await (body.length > bytesMax
@@ -80,9 +101,9 @@ export class MySQLPuts {
           insertId
         ])
       }
-      for (const index of group.keys()) ids.push(insertId + index * Number(row!['step']))
+      for (const index of group.keys()) added.push({ id: insertId + index * Number(row!['step']), isNew: true })
     }
-    return ids
+    return added
   }
 
   /** Returns the id of the job or the result that has this unique id. */
@@ -113,9 +134,9 @@ export class MySQLPuts {
   /** Stores puts in one transaction. After a permanent error, it bisects them until the put at fault fails alone. */
   async #putAll (puts: readonly Put[]): Promise<void> {
     try {
-      const ids = await this.#store(puts.flatMap(({ jobs }) => jobs))
+      const added = await this.#store(puts.flatMap(({ jobs }) => jobs))
       let given = 0
-      for (const { jobs, resolve } of puts) resolve(ids.slice(given, given += jobs.length))
+      for (const { jobs, resolve } of puts) resolve(added.slice(given, given += jobs.length))
     } catch (error) {
       if (puts.length > 1 && (error as RingMQError).code === 'STORAGE_FAILED') {
         await this.#putAll(puts.slice(0, puts.length >> 1))
@@ -126,40 +147,58 @@ export class MySQLPuts {
     }
   }
 
-  async #store (jobs: readonly NewJob[]): Promise<number[]> {
-    if (jobs.length === 1 && !isUnique(jobs[0]!) && jobs[0]!.body.length <= smallBodyBytesMax) {
-      return [(await this.#database.run(...this.#insertion(jobs))).insertId]
+  async #store (jobs: readonly NewJob[]): Promise<AddedJob[]> {
+    const keys = jobs.map(debounceKeyOf)
+    const locked = keys.filter(key => key !== undefined)
+    if (jobs.length === 1 && locked.length === 0 && !isUnique(jobs[0]!) && jobs[0]!.body.length <= smallBodyBytesMax) {
+      return [{ id: (await this.#database.run(...this.#insertion(jobs))).insertId, isNew: true }]
     }
-    return await this.#database.transact(async session => await this.insert(session, jobs))
+    const startMs = systemClock.monotonicMs()
+    return await this.#database.transact(async (session, isRetry) => {
+      await this.#debounces.lock(session, locked)
+      const added = await this.#add(session, jobs, false)
+      await this.#debounces.settle(session, locked, {
+        jobs: keys.flatMap((key, index) => key === undefined ? [] : [{ key, id: added[index]!.id }]),
+        startMs: isRetry ? startMs : undefined
+      })
+      return added
+    })
   }
 
   /** Names the added columns only if the jobs need them, because an older table may lack them. */
   #insertion (jobs: readonly JobRow[]): Sql {
-    const hasUniqueId = isUnique(jobs[0]!)
-    const hasKinds = jobs.some(job => kindOf(job) !== undefined)
+    const optional = optionalColumns.filter(([name, valueOf]) =>
+      (name !== 'trace' || this.#tables.has('stack')) && jobs.some(job => valueOf(job) !== undefined)
+    )
     const values: Value[] = []
     const rows = jobs.map(job => {
-      const { topic, body, priority, delayMs, ttrMs, uniqueId, keepMs = 0, isBlocked } = job
-      const state = isBlocked === true ? 'blocked' : delayMs > 0 ? 'delayed' : 'ready'
+      const { topic, body, priority, delayMs, ttrMs, debounceId, isBlocked = debounceId !== undefined } = job
+      const state = isBlocked ? 'blocked' : delayMs > 0 ? 'delayed' : 'ready'
       const key = state === 'ready' ? priority : delayMs
       values.push(Buffer.from(topic), key, priority, ttrMs, delayMs, body.subarray(0, bodyPartBytesMax))
-      if (hasUniqueId) values.push(Buffer.from(uniqueId!))
-      const kind = kindOf(job)
-      if (kind !== undefined) values.push(keepMs)
-      const more = (hasUniqueId ? ', ?' : '') + (kind !== undefined ? `, '${kind}', ?` : hasKinds ? ', NULL, NULL' : '')
-      return `(?, '${state}', ${state === 'ready' ? '?' : `${now} + ?`}, ?, ?, ?, ?${more})`
+      for (const [, valueOf] of optional) values.push(valueOf(job) ?? null)
+      return `(?, '${state}', ${state === 'ready' ? '?' : `${now} + ?`}, ?, ?, ?, ?${', ?'.repeat(optional.length)})`
     })
-    const columns = `topic, state, sort_key, priority, ttr_ms, wait_ms, body${hasUniqueId ? ', unique_id' : ''}`
-    return [
-      `INSERT INTO ${this.#tables.jobs} (${columns}${hasKinds ? ', kind, keep_ms' : ''}) VALUES ${rows.join()}`,
-      values
-    ]
+    const columns = ['topic, state, sort_key, priority, ttr_ms, wait_ms, body', ...optional.map(([name]) => name)]
+    return [`INSERT INTO ${this.#tables.jobs} (${columns.join()}) VALUES ${rows.join()}`, values]
   }
 }
 
+const bytesOf = (text: string | undefined): Buffer | undefined => text === undefined ? undefined : Buffer.from(text)
+
+const optionalColumns = Object.entries<(job: JobRow) => Value | undefined>({
+  unique_id: job => bytesOf(job.uniqueId),
+  kind: job => bytesOf(kindOf(job)),
+  keep_ms: job => kindOf(job) && (job.keepMs ?? 0),
+  keep_failed_ms: job => job.keepFailedMs,
+  debounce_key: debounceKeyOf,
+  trace: job => bytesOf(job.trace)
+})
+
 const isUnique = ({ uniqueId }: NewJob): boolean => uniqueId !== undefined
 
-const kindOf = ({ kind, keepMs }: JobRow): Kind | undefined => kind ?? (keepMs === undefined ? undefined : 'kept')
+const kindOf = ({ kind, keepMs, debounceId }: JobRow): Kind | undefined =>
+  kind ?? ((keepMs ?? debounceId) === undefined ? undefined : 'kept')
 
 /** The server would close the connection in the middle of a packet that is too large, which looks like an outage. */
 export function checkBodies (jobs: ReadonlyArray<Pick<NewJob, 'body'>>, packetBytesMax: number): void {
@@ -174,7 +213,9 @@ function statementsOf (jobs: readonly JobRow[], bytesMax: number): JobRow[][] {
   const groups: JobRow[][] = []
   let bytes = Infinity
   for (const job of jobs) {
-    const jobBytes = isUnique(job) ? Infinity : rowBytes + Buffer.byteLength(job.topic) + job.body.length
+    const jobBytes = isUnique(job)
+      ? Infinity
+      : rowBytes + Buffer.byteLength(job.topic + (job.trace ?? '')) + job.body.length
     bytes += jobBytes
     if (bytes > bytesMax) {
       groups.push([])

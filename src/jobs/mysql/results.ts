@@ -63,8 +63,10 @@ export class MySQLResults {
     const hasResult = ending.result !== undefined && ending.result.length > 0
     const result = hasResult && !exceeds(excess, freed) ? ending.result : null
     const isDropped = ending.isResultDropped === true || (hasResult && result === null)
-    const error = ending.error === undefined ? null : Buffer.from(ending.error)
+    const error = ending.state !== 'failed' || ending.error === undefined ? null : Buffer.from(ending.error)
     const uniqueId = ending.state === 'cancelled' ? 'NULL' : 'unique_id'
+    // A job that would expire at once gets no row, so it also ends in a full database.
+    const unneeded = [0, ...released ?? ids]
     let { affectedRows: expiring } = await session.run(
       `
       INSERT INTO ${results}
@@ -73,13 +75,14 @@ export class MySQLResults {
         ending.state === 'failed' ? 'COALESCE(?, last_error)' : '?'
       },
         ?, ${now} + keep_ms, ${released === undefined ? `${now} + keep_ms, ${now}` : 'NULL, NULL'}
-      FROM ${jobs} FORCE INDEX (PRIMARY) WHERE id IN (?)`,
-      [result, Number(isDropped), error, result?.length ?? 0, ids]
+      FROM ${jobs} FORCE INDEX (PRIMARY) WHERE id IN (?) AND (keep_ms > 0 OR id NOT IN (?))`,
+      [result, Number(isDropped), error, result?.length ?? 0, ids, unneeded]
     )
+    const bytes = expiring * (result?.length ?? 0)
     await session.run(`DELETE ${jobs} FROM ${jobs} FORCE INDEX (PRIMARY) WHERE id IN (?)`, [ids])
     if (released !== undefined) expiring = await this.#release(session, released)
-    const added = { results: expiring - freed.results, bytes: (result?.length ?? 0) - freed.bytes }
-    await this.#count(session, ids[0]! % totalsSlots, added)
+    const added = { results: expiring - freed.results, bytes: bytes - freed.bytes }
+    if (added.results !== 0 || added.bytes !== 0) await this.#count(session, ids[0]! % totalsSlots, added)
   }
 
   /** Removes expired results of any topic, because a topic may have no worker any more. */

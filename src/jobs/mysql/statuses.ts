@@ -1,8 +1,9 @@
 /** Reads the statuses of jobs in MySQL. A blocked job counts as failed while a job below it is buried. */
-import type { Row } from './connection.ts'
+import { idsOf, type Row, type Session } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import { type MySQLTables, now } from './tables.ts'
 import type { StatusState, StoredChild, StoredStatus } from '../storage-features.ts'
+import type { JobCounts, JobState } from '../storage.ts'
 import { TurnBatch } from '../turn-batch.ts'
 
 /** A status, with the job's id and topic. */
@@ -11,10 +12,7 @@ type Statuses = Map<number, StoredChild>
 export class MySQLStatuses {
   readonly #database: MySQLDatabase
   readonly #tables: MySQLTables
-  readonly #batch = new TurnBatch(async (ids: number[]) => {
-    const statuses = await this.#read(ids)
-    return ids.map(id => statuses.get(id))
-  })
+  readonly #batch = new TurnBatch(async (ids: number[]) => await this.ofAll(ids))
 
   constructor (database: MySQLDatabase, tables: MySQLTables) {
     this.#database = database
@@ -23,55 +21,77 @@ export class MySQLStatuses {
 
   /** The calls of one turn share their queries, because thousands of callers may poll. */
   async of (id: number): Promise<StoredStatus> {
-    const found = await this.#batch.add(id)
-    if (found === undefined) return { state: 'unknown' }
-    const { id: _id, topic: _topic, ...status } = found
-    return status
+    return await this.#batch.add(id)
+  }
+
+  async ofAll (ids: readonly number[]): Promise<StoredStatus[]> {
+    const found = await this.#read(this.#database, ids)
+    return ids.map(id => {
+      if (!found.has(id)) return { state: 'unknown' }
+      const { id: _id, topic: _topic, ...status } = found.get(id)!
+      return status
+    })
   }
 
   async children (id: number): Promise<StoredChild[]> {
     if (!await this.#tables.checkUpgraded()) return []
     const { flows } = this.#tables
-    const rows = await this.#database.rows(
-      `SELECT child.id FROM ${flows} AS parent JOIN ${flows} AS child ON child.parent_id = parent.id
-      WHERE parent.id = ? AND parent.state <> 'finished'`,
-      [id]
-    )
-    if (rows.length === 0) return []
-    const children = await this.#read(rows.map(row => Number(row['id'])))
-    // A child can be missing only if the parent has finished between the queries.
-    return children.size < rows.length ? [] : [...children.values()].sort((a, b) => a.id - b.id)
+    return await this.#database.snapshot(async session => {
+      const ids = idsOf(
+        await session.rows(
+          `SELECT child.id FROM ${flows} AS parent JOIN ${flows} AS child ON child.parent_id = parent.id
+        WHERE parent.id = ? AND parent.state <> 'finished' ORDER BY child.id`,
+          [id]
+        )
+      )
+      const found = await this.#read(session, ids)
+      // A child whose row was deleted from outside still counts, so that its parent notices the loss.
+      return ids.map(id => found.get(id) ?? { id, topic: '', state: 'unknown' })
+    })
   }
 
-  /** Returns how many blocked jobs of each topic have a buried descendant. */
-  async failedCounts (): Promise<Array<readonly [topic: string, count: number]>> {
-    const rows = await this.#database.rows(`${this.#withFailed('')}
-      SELECT topic, COUNT(DISTINCT id) AS jobs FROM failed JOIN ${this.#tables.jobs} USING (id) GROUP BY topic`)
-    return rows.map(row => [String(row['topic']), Number(row['jobs'])])
+  async counts (topic: string | undefined): Promise<Map<string, JobCounts>> {
+    const { jobs } = this.#tables
+    const [where, values] = topic === undefined ? ['', []] : ['WHERE topic = ?', [Buffer.from(topic)]]
+    const byState = `SELECT topic, state, COUNT(*) AS jobs FROM ${jobs} ${where} GROUP BY topic, state`
+    let rows = await this.#database.rows(byState, values)
+    // It counts everything again, because only the numbers of one statement agree with each other.
+    if (rows.some(isBlocked)) {
+      rows = await this.#database.rows(
+        `${this.#withFailed('')} ${byState} UNION ALL
+        SELECT topic, NULL, COUNT(DISTINCT id) FROM failed JOIN ${jobs} USING (id) ${where} GROUP BY topic`,
+        [...values, ...values]
+      )
+    }
+    const counts = new Map<string, Record<JobState, number> & { blocked?: number, failed?: number }>()
+    for (const { topic, state, jobs } of rows) {
+      const name = String(topic)
+      if (!counts.has(name)) counts.set(name, { delayed: 0, ready: 0, reserved: 0, buried: 0 })
+      counts.get(name)![state as JobState | 'blocked' | null ?? 'failed'] = Number(jobs)
+    }
+    return counts
+  }
+
+  /** A query for the ids of the jobs that have a buried descendant. It takes a topic and a count. */
+  get failedIds (): string {
+    return `${this.#withFailed('')}
+      SELECT DISTINCT id FROM failed JOIN ${this.#tables.jobs} USING (id) WHERE topic = ? ORDER BY id LIMIT ?`
   }
 
   /** A job moves to the results atomically and never back, so reading the jobs first misses none. */
-  async #read (ids: readonly number[]): Promise<Statuses> {
+  async #read (reader: Pick<Session, 'rows'>, ids: readonly number[]): Promise<Statuses> {
+    const found: Statuses = new Map()
+    if (ids.length === 0) return found
     const tables = this.#tables
-    const jobs = await this.#database.rows(
-      `SELECT id, topic, state ${
-        tables.has('kind')
-          ? `, last_error, IF(state = 'reserved' AND sort_key > ${now}, progress, NULL) AS progress`
-          : ''
-      }
-      FROM ${tables.jobs} WHERE id IN (?)`,
-      [ids]
-    )
-    const causes = await this.#causesOf(jobs.filter(({ state }) => state === 'blocked').map(row => Number(row['id'])))
-    const statuses = jobs.map(row => {
-      const cause = causes.get(Number(row['id']))
-      if (cause !== undefined) return statusOf({ ...row, last_error: cause['last_error'] }, 'failed')
-      return statusOf(row, row['state'] === 'buried' ? 'buried' : 'pending')
-    })
-    const found: Statuses = new Map(statuses.map(status => [status.id, status]))
+    for (const row of await this.#unfinished(reader, ids)) {
+      const status = Number(row['cause']) > 0
+        ? statusOf({ ...row, last_error: row['cause_error'] }, 'failed')
+        : statusOf(row, row['state'] === 'buried' ? 'buried' : 'pending')
+      found.set(status.id, status)
+    }
     const missing = ids.filter(id => !found.has(id))
     if (missing.length === 0 || !await tables.checkUpgraded()) return found
-    const results = await this.#database.rows(
+    const results = await reader.rows(
       `SELECT id, topic, outcome, result, is_dropped, last_error FROM ${tables.results} FORCE INDEX (PRIMARY)
       WHERE id IN (?) AND (expires_ms IS NULL OR expires_ms > ${now})`,
       [missing]
@@ -80,18 +100,23 @@ export class MySQLStatuses {
     return found
   }
 
-  /** Returns the first buried descendant of each of these blocked jobs that has one. */
-  async #causesOf (ids: readonly number[]): Promise<Map<number, Row>> {
-    if (ids.length === 0) return new Map()
+  /** Reads blocked jobs again with their first buried descendant, because their flow may have ended meanwhile. */
+  async #unfinished (reader: Pick<Session, 'rows'>, ids: readonly number[]): Promise<Row[]> {
     const { jobs, flows } = this.#tables
-    const rows = await this.#database.rows(
-      `${this.#withFailed(`AND root_id IN (SELECT root_id FROM ${flows} WHERE id IN (?))`)}
-      SELECT firsts.id, last_error
-      FROM (SELECT id, MIN(cause) AS cause FROM failed WHERE id IN (?) GROUP BY id) AS firsts
-      JOIN ${jobs} AS job ON job.id = firsts.cause`,
-      [ids, ids]
+    const progress = `IF(state = 'reserved' AND sort_key > ${now}, progress, NULL) AS progress`
+    const columns = `id, topic, state ${this.#tables.has('kind') ? `, last_error, ${progress}` : ''}`
+    const rows = await reader.rows(`SELECT ${columns} FROM ${jobs} WHERE id IN (?)`, [ids])
+    const blocked = idsOf(rows.filter(isBlocked))
+    if (blocked.length === 0) return rows
+    return rows.filter(row => !isBlocked(row)).concat(
+      await reader.rows(
+        `${this.#withFailed(`AND root_id IN (SELECT root_id FROM ${flows} WHERE id IN (?))`)}
+      SELECT ${columns}, cause, (SELECT last_error FROM ${jobs} AS buried WHERE buried.id = cause) AS cause_error
+      FROM ${jobs} LEFT JOIN (SELECT id, MIN(cause) AS cause FROM failed GROUP BY id) AS firsts USING (id)
+      WHERE id IN (?)`,
+        [blocked, blocked]
+      )
     )
-    return new Map(rows.map(row => [Number(row['id']), row]))
   }
 
   /** Begins a query that can read `failed`: each ancestor of a buried job, with that job as its `cause`. */
@@ -103,6 +128,8 @@ export class MySQLStatuses {
     )`
   }
 }
+
+const isBlocked = ({ state }: Row): boolean => state === 'blocked'
 
 function statusOf (row: Row, state: StatusState): StoredChild {
   const { result, progress, last_error: error } = row

@@ -2,24 +2,31 @@
  * Stores jobs in MySQL or MariaDB, for programs on any machine.
  *
  * `sort_key` orders the jobs within a state. It is the priority of a ready job, the deadline of a delayed or reserved
- * job, the end of the delay of a blocked job, and 0 for a buried job, so one index serves claims, sweeps and peeks.
- * Claims depend on that index: a locking read that has to sort locks all ready jobs, and other workers then find none.
+ * job, the end of the delay of a blocked job, and the expiry of a buried job or 0, so one index serves claims, sweeps
+ * and peeks. Claims depend on that index: a locking read that has to sort locks all ready jobs, and other workers then
+ * find none.
  */
-import { tickOfRunKey } from '../../base/timing/timing.ts'
 import type { Duration } from '../../client/arguments.ts'
-import { invalidArgument } from '../../client/errors/error.ts'
+import { invalidArgument, type RingMQError } from '../../client/errors/error.ts'
 import { checkedCount, checkedTimeout, checkOptions } from '../arguments.ts'
 import { CallRounds } from '../call-rounds.ts'
 import { parsedUrl } from '../connection-problems.ts'
-import { heldBy, moveStatement } from './moves.ts'
-import type { Row, Session, Value } from './connection.ts'
+import { isFinished } from '../flow-rules.ts'
+import { heldBy } from './moves.ts'
+import type { Session } from './connection.ts'
 import { MySQLDatabase } from './database.ts'
+import { MySQLDebounces } from './debounces.ts'
 import { MySQLFlows } from './flows.ts'
+import { MySQLPauses } from './pauses.ts'
 import { MySQLPuts } from './puts.ts'
 import { MySQLResults } from './results.ts'
 import { MySQLSchedules } from './schedules.ts'
+import { StackBudget } from './stacks.ts'
 import { MySQLStatuses } from './statuses.ts'
+import { MySQLSweeps } from './sweeps.ts'
 import { MySQLTables, now } from './tables.ts'
+import { MySQLViews, storedJob } from './views.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage } from '../storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -28,19 +35,8 @@ import type {
   StoredChild,
   StoredStatus
 } from '../storage-features.ts'
-import {
-  expiredText,
-  type JobCounts,
-  type JobKey,
-  type JobState,
-  type JobStorage,
-  type NewJob,
-  type Outcome,
-  type SeenJob,
-  seenState,
-  type StoredJob,
-  sweepJobsMax
-} from '../storage.ts'
+import type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from '../storage.ts'
+import { SuccessorWatch } from '../successor-watch.ts'
 
 /** Options of `new MySQLStorage()`. */
 export interface MySQLStorageOptions {
@@ -57,43 +53,32 @@ export interface MySQLStorageOptions {
 }
 
 const defaultConnections = 10
-const isTimed = "state IN ('delayed', 'reserved')"
 /** A claim on several topics is retried, because other workers may take the jobs between the lookup and the claim. */
 const claimTriesMax = 5
-/** A clock that is set back by less than this is not detected, so jobs may be late by up to this much. */
-const clockStepMs = 10_000
-const clampJobsMax = 10_000
-const expiredHex = `X'${Buffer.from(expiredText).toString('hex')}'`
 /** The maximum number of `put` calls that share a transaction. */
 const putCallsMax = 10_000
 /** The maximum number of `status` calls that share their queries. */
 const statusCallsMax = 1000
 
-/** The database's clock, the clock that it last recorded, and the first deadline of each kind, or Infinity. */
-interface Times {
-  readonly now: number
-  readonly clock: number
-  readonly next: number
-  readonly nextTick: number
-  readonly nextExpiry: number
-}
-
 /**
  * Stores jobs in MySQL 8 or MariaDB 10.6, or later, for programs on any machine. It needs the package `mysql2`. It has
- * results, flows and schedules, but no keys or limits.
+ * all features except keys and limits.
  */
 export class MySQLStorage implements JobStorage {
   readonly isShared = true
   readonly #database: MySQLDatabase
   readonly #tables: MySQLTables
   readonly #jobs: string
-  readonly #about: string
   readonly #rounds: CallRounds<'put' | 'change' | 'read' | 'status' | 'alone'>
   readonly #puts: MySQLPuts
-  readonly #results: MySQLResults
   readonly #flows: MySQLFlows
   readonly #statuses: MySQLStatuses
   readonly #schedules: MySQLSchedules
+  readonly #sweeps: MySQLSweeps
+  readonly #views: MySQLViews
+  readonly #pauses: MySQLPauses
+  readonly #stacks: StackBudget
+  readonly #successors: SuccessorWatch
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: MySQLStorageOptions) {
@@ -117,12 +102,22 @@ export class MySQLStorage implements JobStorage {
     this.#database = new MySQLDatabase({ url, ssl, timeoutMs })
     this.#tables = new MySQLTables(this.#database, prefix)
     this.#jobs = this.#tables.jobs
-    this.#about = this.#tables.about
-    this.#puts = new MySQLPuts(this.#database, this.#tables)
-    this.#results = new MySQLResults(this.#database, this.#tables)
-    this.#flows = new MySQLFlows(this.#database, this.#tables, this.#puts, this.#results)
+    const results = new MySQLResults(this.#database, this.#tables)
+    const debounces = new MySQLDebounces(this.#database, this.#tables, results)
+    this.#puts = new MySQLPuts(this.#database, this.#tables, debounces)
+    this.#flows = new MySQLFlows(this.#database, this.#tables, this.#puts, results, debounces)
     this.#statuses = new MySQLStatuses(this.#database, this.#tables)
     this.#schedules = new MySQLSchedules(this.#database, this.#tables, this.#puts)
+    this.#sweeps = new MySQLSweeps(this.#database, this.#tables, {
+      results,
+      debounces,
+      flows: this.#flows,
+      schedules: this.#schedules
+    })
+    this.#views = new MySQLViews(this.#database, this.#tables)
+    this.#pauses = new MySQLPauses(this.#database, this.#tables)
+    this.#stacks = new StackBudget(this.#database, this.#tables)
+    this.#successors = new SuccessorWatch(async () => await this.#rounds.run('alone', () => debounces.repair()))
     this.#rounds = new CallRounds(
       { put: putCallsMax, change: connectionLimit, read: connectionLimit, status: statusCallsMax, alone: 1 },
       timeoutMs
@@ -144,13 +139,15 @@ export class MySQLStorage implements JobStorage {
   }
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
-    const tables = this.#tables
-    const needsUpgrade = !tables.isUpgraded && jobs.some(({ keepMs }) => keepMs !== undefined)
-    if (!needsUpgrade && (tables.has('unique_id') || jobs.every(({ uniqueId }) => uniqueId === undefined))) {
-      return await this.#rounds.run('put', async () => await this.#puts.put(jobs))
-    }
-    return await this.#rounds.run('alone', async () => {
-      await (needsUpgrade ? tables.upgrade() : tables.add('unique_id'))
+    return (await this.add(jobs)).map(({ id }) => id)
+  }
+
+  async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
+    const canStore = this.#tables.canStore(jobs)
+    return await this.#rounds.run(canStore ? 'put' : 'alone', async () => {
+      if (!canStore) await this.#tables.prepareFor(jobs)
+      // One repair covers all topics.
+      if (jobs.some(({ debounceId }) => debounceId !== undefined)) this.#successors.add('')
       return await this.#puts.put(jobs)
     })
   }
@@ -164,22 +161,27 @@ export class MySQLStorage implements JobStorage {
         const claimed = shares.length === 0
           ? []
           : await this.#database.transact(async session => await this.#claim(session, shares, token))
-        if (claimed.length > 0 || shares.length === 0 || topics.length === 1) return claimed
+        if (claimed === undefined) await this.#tables.checkControl()
+        else if (claimed.length > 0 || shares.length === 0 || topics.length === 1) return claimed
       }
       return []
     })
   }
 
   async finish ({ id }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
-    const tables = this.#tables
+    const finish = (outcome: Outcome): Promise<boolean> =>
+      this.#flows.finish(id, { condition: heldBy(token), token, outcome })
     return await this.#rounds.run('change', async () => {
-      // A plain job takes one statement. Without the column, all jobs are plain until another program has upgraded.
-      const hasKinds = tables.has('kind')
-      const isPlain = hasKinds ? 'kind IS NULL' : `(SELECT version FROM ${this.#about}) = 1`
-      const [isHeld, holder] = heldBy(token)
-      const move = moveStatement(tables, id, token, outcome, [`${isHeld} AND ${isPlain}`, holder])
-      if ((await this.#database.run(...move)).affectedRows === 1) return true
-      return await tables.checkUpgraded() && await this.#flows.finish(id, token, outcome)
+      const extra = outcome.to === 'deleted' ? outcome.result : outcome.stack
+      if (extra === undefined) return await finish(outcome)
+      const lean = outcome.to === 'deleted'
+        ? { ...outcome, result: undefined, isResultDropped: true }
+        : { ...outcome, stack: undefined }
+      if (typeof extra === 'string' && !await this.#stacks.admits(extra)) return await finish(lean)
+      return await finish(outcome).catch(async (error: RingMQError) => {
+        if (error.code !== 'QUEUE_FULL') throw error
+        return await finish(lean)
+      })
     }, id)
   }
 
@@ -199,60 +201,66 @@ export class MySQLStorage implements JobStorage {
   async sweep (topics: readonly string[]): Promise<number> {
     if (topics.length === 0) return Infinity
     const names = topics.map(topic => Buffer.from(topic))
-    return await this.#rounds.run('alone', async () => {
-      let times = await this.#times(names)
-      if (Math.abs(times.now - times.clock) > clockStepMs) {
-        await this.#setClock(times)
-        times = await this.#times(names)
-      }
-      if (times.nextExpiry <= times.now) await this.#results.removeExpired()
-      if (Math.min(times.next, times.nextTick) > times.now) return Math.min(times.next, times.nextTick) - times.now
-      if (times.next <= times.now) await this.#makeReady(names)
-      const tickPauseMs = times.nextTick <= times.now ? await this.#schedules.tick(names) : 0
-      times = await this.#times(names)
-      return Math.max(0, Math.min(times.next - times.now, Math.max(times.nextTick - times.now, tickPauseMs)))
-    })
+    return await this.#rounds.run('alone', async () => await this.#sweeps.sweep(names))
   }
 
   async find (id: number): Promise<SeenJob | undefined> {
-    return (await this.#see('WHERE id = ?', [id]))[0]
+    return (await this.#rounds.run('read', async () => await this.#views.byIds([id])))[0]
   }
 
   async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
-    return await this.#see(
-      `FORCE INDEX (in_order) WHERE topic = ? AND state = '${state}' ORDER BY sort_key, id LIMIT ?`,
-      [Buffer.from(topic), count]
-    )
+    return await this.#rounds.run('read', async () => await this.#views.first(topic, state, count))
   }
 
   async counts (topic?: string): Promise<Map<string, JobCounts>> {
-    const [where, values] = topic === undefined ? ['', []] : ['WHERE topic = ?', [Buffer.from(topic)]]
-    return await this.#rounds.run('read', async () => {
-      const rows = await this.#database.rows(
-        `SELECT topic, state, COUNT(*) AS jobs FROM ${this.#jobs} ${where} GROUP BY topic, state`,
-        values
-      )
-      const counts = new Map<string, Record<JobState, number> & { blocked?: number, failed?: number }>()
-      for (const { topic, state, jobs } of rows) {
-        const name = String(topic)
-        if (!counts.has(name)) counts.set(name, { delayed: 0, ready: 0, reserved: 0, buried: 0 })
-        counts.get(name)![state as JobState | 'blocked'] = Number(jobs)
-      }
-      if (rows.every(({ state }) => state !== 'blocked')) return counts
-      for (const [name, failed] of await this.#statuses.failedCounts()) {
-        const known = counts.get(name)
-        if (known?.blocked !== undefined) known.failed = failed
-      }
-      return counts
-    })
+    return await this.#rounds.run('read', async () => await this.#statuses.counts(topic))
   }
 
   async status (id: number): Promise<StoredStatus> {
     return await this.#rounds.run('status', async () => await this.#statuses.of(id))
   }
 
+  async statuses (jobs: ReadonlyArray<{ readonly id: number }>): Promise<StoredStatus[]> {
+    return await this.#rounds.run('read', async () => await this.#statuses.ofAll(jobs.map(({ id }) => id)))
+  }
+
   async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
+    return (await this.addFlow(jobs, onChildFailure)).id
+  }
+
+  async addFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
     return await this.#rounds.run('alone', async () => await this.#flows.put(jobs, onChildFailure))
+  }
+
+  async cancel (id: number): Promise<Cancellation> {
+    // It runs alone, because it may reach the jobs of the calls before and after it.
+    return await this.#rounds.run('alone', async () => {
+      if (await this.#flows.cancel(id)) return 'cancelled'
+      return isFinished((await this.#statuses.ofAll([id]))[0]!.state) ? 'finished' : 'unknown'
+    })
+  }
+
+  async findId (topic: string, uniqueId: string): Promise<number | undefined> {
+    return await this.#rounds.run('read', async () => await this.#puts.findId(topic, uniqueId))
+  }
+
+  async setPaused (topic: string, isPaused: boolean): Promise<void> {
+    await this.#rounds.run('alone', async () => await this.#pauses.set(topic, isPaused))
+  }
+
+  async isPaused (topic: string): Promise<boolean> {
+    return await this.#rounds.run('read', async () => await this.#pauses.has(topic))
+  }
+
+  async failed (topic: string, count: number): Promise<SeenJob[]> {
+    return await this.#rounds.run('read', async () => {
+      if (!await this.#tables.checkUpgraded()) return []
+      return await this.#views.byQuery(this.#statuses.failedIds, [Buffer.from(topic), count])
+    })
+  }
+
+  async search (topic: string, search: JobSearch): Promise<SearchPage> {
+    return await this.#rounds.run('read', async () => await this.#views.search(topic, search))
   }
 
   async children (id: number): Promise<StoredChild[]> {
@@ -281,8 +289,9 @@ export class MySQLStorage implements JobStorage {
       [topics.map(topic => Buffer.from(topic))]
     )
     if (found.length === 0) return []
-    const heads = found.map(() => `(SELECT topic, id, sort_key FROM ${this.#jobs} FORCE INDEX (in_order)
-        WHERE topic = ? AND state = 'ready' ORDER BY sort_key, id LIMIT ?)`)
+    const heads = found.map(({ topic }) => `(SELECT topic, id, sort_key FROM ${this.#jobs} FORCE INDEX (in_order)
+        WHERE topic = ? AND state = 'ready' AND ${this.#pauses.isRunning(topic as Buffer)}
+        ORDER BY sort_key, id LIMIT ?)`)
     const next = await this.#database.rows(`${heads.join(' UNION ALL ')} ORDER BY sort_key, id LIMIT ?`, [
       ...found.flatMap(row => [row['topic'] as Buffer, count]),
       count
@@ -290,17 +299,18 @@ export class MySQLStorage implements JobStorage {
     return [...Map.groupBy(next, row => String(row['topic']))].map(([topic, rows]) => [Buffer.from(topic), rows.length])
   }
 
+  /** @returns undefined if another program has added control since, so that the topics may be paused */
   async #claim (
     session: Session,
     shares: ReadonlyArray<readonly [topic: Buffer, count: number]>,
     token: string
-  ): Promise<StoredJob[]> {
+  ): Promise<StoredJob[] | undefined> {
     const ids: number[] = []
     for (const share of shares) {
       const rows = await session.rows(
         `
         SELECT id FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic = ? AND state = 'ready'
-        ORDER BY sort_key, id LIMIT ? FOR UPDATE SKIP LOCKED
+        AND ${this.#pauses.isRunning(share[0])} ORDER BY sort_key, id LIMIT ? FOR UPDATE SKIP LOCKED
       `,
         share
       )
@@ -313,6 +323,7 @@ export class MySQLStorage implements JobStorage {
       [ids]
     )
     if (rows.length === 0) return []
+    if ('stack' in rows[0]! && !this.#tables.has('stack')) return undefined
     // Older versions kick a job without resetting its crashes.
     await session.run(
       `
@@ -323,115 +334,8 @@ export class MySQLStorage implements JobStorage {
       [Buffer.from(token), rows.map(row => Number(row['id']))]
     )
     // Sorted here: MySQL would need sort memory for the bodies.
-    return rows.map(stored).map(job => ({ ...job, attempts: job.attempts + 1 })).sort((a, b) =>
+    return rows.map(storedJob).map(job => ({ ...job, attempts: job.attempts + 1 })).sort((a, b) =>
       a.priority - b.priority || a.id - b.id
     )
-  }
-
-  async #times (topics: readonly Buffer[]): Promise<Times> {
-    const { isUpgraded } = this.#tables
-    const features = isUpgraded
-      ? `${this.#schedules.nextTick} AS tick_ms, ${this.#results.nextExpiry} AS expiry_ms,`
-      : ''
-    const [row] = await this.#database.rows(
-      `
-      SELECT ${now} AS now_ms, clock_ms, version, ${features} (SELECT MIN(first_ms) FROM (
-        SELECT MIN(sort_key) AS first_ms FROM ${this.#jobs} WHERE topic IN (?) AND ${isTimed} GROUP BY topic, state
-      ) AS firsts) AS next_ms FROM ${this.#about}
-    `,
-      isUpgraded ? [topics, topics, topics] : [topics]
-    )
-    this.#tables.noteVersion(row!['version'])
-    if (this.#tables.isUpgraded !== isUpgraded) return await this.#times(topics)
-    const timeOf = (column: string): number => Number(row![column] ?? Infinity)
-    return {
-      now: timeOf('now_ms'),
-      clock: timeOf('clock_ms'),
-      next: timeOf('next_ms'),
-      nextTick: timeOf('tick_ms'),
-      nextExpiry: timeOf('expiry_ms')
-    }
-  }
-
-  /**
-   * Records the clock. If it was set back, deadlines are first clamped so that no job waits longer than its delay or
-   * TTR from now. Several programs may do this at once.
-   */
-  async #setClock (times: Times): Promise<void> {
-    if (times.now < times.clock) {
-      const clamp = async (): Promise<number> =>
-        (await this.#database.run(`
-        UPDATE ${this.#jobs} SET sort_key = ${now} + wait_ms
-        WHERE ${isTimed} AND sort_key > ${now} + wait_ms LIMIT ${clampJobsMax}
-      `)).affectedRows
-      while (await clamp() === clampJobsMax);
-    }
-    await this.#database.run(`UPDATE ${this.#about} SET clock_ms = ${now}`)
-  }
-
-  async #makeReady (topics: readonly Buffer[]): Promise<void> {
-    const tables = this.#tables
-    const isDue = `${isTimed} AND sort_key <= ${now}`
-    const leftOut = await this.#database.transact(async session => {
-      const rows = await session.rows(
-        `
-        SELECT id FROM ${this.#jobs} FORCE INDEX (in_order) WHERE topic IN (?) AND ${isDue}
-        LIMIT ${sweepJobsMax} FOR UPDATE SKIP LOCKED
-      `,
-        [topics]
-      )
-      if (rows.length === 0) return []
-      const ids = rows.map(row => Number(row['id']))
-      const { affectedRows } = await session.run(
-        `
-        UPDATE ${this.#jobs} FORCE INDEX (PRIMARY) SET ${
-          tables.set('crashes', "crashes = crashes + (state = 'reserved')")
-        }
-          ${tables.set('kind', `progress = NULL, last_error = IF(state = 'reserved', ${expiredHex}, last_error)`)}
-          state = 'ready', sort_key = priority, token = NULL
-        WHERE id IN (?) AND ${isDue} ${tables.has('kind') ? "AND NOT (kind <=> 'orphan')" : ''}
-      `,
-        [ids]
-      )
-      return affectedRows < ids.length ? ids : []
-    })
-    // Cancelling an orphan needs the lock of its flow, which must be taken before that of any job.
-    if (leftOut.length > 0 && tables.has('kind')) await this.#flows.cancelExpiredOrphans(leftOut)
-  }
-
-  async #see (where: string, values: readonly Value[]): Promise<SeenJob[]> {
-    return await this.#rounds.run('read', async () => {
-      const rows = await this.#database.rows(`SELECT *, ${now} AS now_ms FROM ${this.#jobs} ${where}`, values)
-      const parents = await this.#flows.parentsOf(rows.filter(isChild).map(row => Number(row['id'])))
-      return rows.map(row => {
-        const state = row['state'] as JobState | 'blocked'
-        const waitsForTime = state === 'delayed' || state === 'reserved'
-        const parent = parents.get(Number(row['id']))
-        return {
-          ...stored(row),
-          ...seenState(state),
-          remainingMs: waitsForTime ? Math.max(0, Number(row['sort_key']) - Number(row['now_ms'])) : 0,
-          ...Buffer.isBuffer(row['last_error']) && { lastError: String(row['last_error']) },
-          ...parent !== undefined && { parent }
-        }
-      })
-    })
-  }
-}
-
-const isChild = ({ kind }: Row): boolean => kind === 'child' || kind === 'orphan'
-
-function stored (row: Row): StoredJob {
-  const [body, rest] = [row['body'] as Buffer, row['body_rest'] as Buffer | null]
-  return {
-    id: Number(row['id']),
-    topic: String(row['topic']),
-    body: rest === null ? body : Buffer.concat([body, rest]),
-    priority: Number(row['priority']),
-    ttrMs: Number(row['ttr_ms']),
-    attempts: Number(row['attempts']),
-    crashes: row['crashes'] === undefined ? undefined : Math.min(Number(row['crashes']), Number(row['attempts'])),
-    ...(isChild(row) || Number(row['keep_ms']) > 0) && { keepsResult: true },
-    ...Number(row['is_run']) === 1 && { schedule: tickOfRunKey(String(row['unique_id'])) }
   }
 }

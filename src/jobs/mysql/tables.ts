@@ -3,10 +3,11 @@
  * those columns, so they can share the tables. Other programs may do the same steps at the same time.
  *
  * Results, flows and schedules need version 2, because an older program would delete their jobs unnoticed. Their first
- * use upgrades the tables.
+ * use upgrades the tables. Control of jobs adds columns and two tables, which programs that know version 2 can ignore.
  */
 import { RingMQError } from '../../client/errors/error.ts'
 import type { MySQLDatabase } from './database.ts'
+import type { NewJob } from '../storage.ts'
 
 /** The database's clock, in milliseconds since 1970, whatever the time zone is. */
 export const now = "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)"
@@ -18,7 +19,8 @@ const stateColumn = "state ENUM('delayed', 'ready', 'reserved', 'buried', 'block
 
 /**
  * The `kind` of a job that keeps its result or belongs to a flow; a plain job has none. An `orphan` is a reserved child
- * whose parent was cancelled.
+ * whose parent was cancelled. A debounced job is `kept`, if only for 0 ms, or older versions could kick it while it is
+ * blocked.
  */
 export type Kind = 'kept' | 'root' | 'child' | 'orphan'
 
@@ -37,10 +39,23 @@ const additions = {
       'progress VARBINARY(1024)'
     ],
     lack: 'last errors, progress, results, flows and schedules are not stored'
+  },
+  stack: {
+    clauses: [
+      'stack BLOB',
+      'stack_bytes SMALLINT',
+      'trace VARBINARY(1024)',
+      'keep_failed_ms BIGINT',
+      'debounce_key VARBINARY(32)',
+      'KEY by_stack (stack_bytes)'
+    ],
+    lack: 'stack traces and trace context are not stored, and pauses, debounceId and keepFailed do not work'
   }
 } as const
 
 type AddedColumn = keyof typeof additions
+
+const version2Columns: readonly AddedColumn[] = ['crashes', 'unique_id', 'kind']
 
 export class MySQLTables {
   /** The quoted names. */
@@ -50,10 +65,13 @@ export class MySQLTables {
   readonly totals: string
   readonly flows: string
   readonly schedules: string
+  readonly pauses: string
+  readonly debounces: string
   readonly #database: MySQLDatabase
   /** The types of the columns of jobs, by name. */
   #columns: ReadonlyMap<string, string> = new Map()
   #isUpgraded = false
+  #hasControl = false
 
   constructor (database: MySQLDatabase, prefix: string) {
     this.#database = database
@@ -63,6 +81,8 @@ export class MySQLTables {
     this.totals = `\`${prefix}_totals\``
     this.flows = `\`${prefix}_flows\``
     this.schedules = `\`${prefix}_schedules\``
+    this.pauses = `\`${prefix}_pauses\``
+    this.debounces = `\`${prefix}_debounces\``
   }
 
   /**
@@ -79,13 +99,69 @@ export class MySQLTables {
     }
     this.noteVersion(found)
     await this.#readColumns()
-    for (const column of Object.keys(additions) as AddedColumn[]) {
-      await this.add(column).catch((error: Error) => process.emitWarning(error.message, 'RingMQWarning'))
-    }
+    const warn = (error: Error): void => process.emitWarning(error.message, 'RingMQWarning')
+    for (const column of version2Columns) await this.add(column).catch(warn)
+    await this.addControl().catch(warn)
   }
 
   has (column: AddedColumn): boolean {
-    return this.#isUpgraded || this.#columns.has(column)
+    return this.#columns.has(column) || (this.#isUpgraded && version2Columns.includes(column))
+  }
+
+  /** Whether the columns and the tables for control are known to exist, and this user may read them. */
+  get hasControl (): boolean {
+    return this.#hasControl
+  }
+
+  /** Finds out whether another program or an administrator has added control since. */
+  async checkControl (): Promise<boolean> {
+    if (this.#hasControl) return true
+    await this.#readColumns()
+    const sql = `SELECT 1 FROM ${this.pauses}, ${this.debounces} LIMIT 0`
+    this.#hasControl = this.has('stack') && await this.#database.rows(sql).then(() => true, (error: RingMQError) => {
+      if (error.code !== 'STORAGE_FAILED') throw error
+      return false
+    })
+    return this.#hasControl
+  }
+
+  /**
+   * Adds the columns after the tables, so that a claim that meets them also finds the pauses.
+   *
+   * @throws RingMQError  if the tables cannot be changed now; the message names the rights that it takes
+   */
+  async addControl (): Promise<void> {
+    if (await this.checkControl()) return
+    const need = `pauses, debounceId, keepFailed, stack traces and trace context need the tables ${this.pauses} and ` +
+      `${this.debounces}: start one program with the rights CREATE and ALTER, and let this user read and write them`
+    await this.#define(
+      need,
+      [
+        `${this.pauses} (
+        name VARBINARY(600) NOT NULL PRIMARY KEY`,
+        `${this.debounces} (
+        name VARBINARY(32) NOT NULL PRIMARY KEY,
+        job_id BIGINT NOT NULL DEFAULT 0,
+        successor_id BIGINT NOT NULL DEFAULT 0,
+        put_ms BIGINT NOT NULL DEFAULT 0,
+        KEY by_successor (successor_id)`
+      ].map(creationOf)
+    )
+    await this.add('stack')
+    if (!await this.checkControl()) throw new RingMQError('STORAGE_FAILED', need)
+  }
+
+  /** Whether the tables are known to have all that these jobs need. */
+  canStore (jobs: ReadonlyArray<Partial<NewJob>>): boolean {
+    return (this.#hasControl || !jobs.some(needsControl)) && (this.#isUpgraded || !jobs.some(needsUpgrade)) &&
+      (this.has('unique_id') || !jobs.some(needsUniqueId))
+  }
+
+  /** @throws RingMQError  if the tables lack what these jobs need, and cannot be changed now */
+  async prepareFor (jobs: ReadonlyArray<Partial<NewJob>>): Promise<void> {
+    if (jobs.some(needsControl)) await this.addControl()
+    if (jobs.some(needsUpgrade)) await this.upgrade()
+    if (jobs.some(needsUniqueId)) await this.add('unique_id')
   }
 
   /** Returns assignments for the start of a `SET` clause, or '' while the table lacks their column. */
@@ -116,15 +192,12 @@ export class MySQLTables {
    */
   async upgrade (): Promise<void> {
     if (await this.checkUpgraded()) return
-    for (const column of Object.keys(additions) as AddedColumn[]) await this.add(column)
+    for (const column of version2Columns) await this.add(column)
     const hasBlocked = this.#columns.get('state')!.includes('blocked')
-    for (const sql of [...hasBlocked ? [] : [`ALTER TABLE ${this.jobs} MODIFY ${stateColumn}`], ...this.#creations()]) {
-      await this.#database.runOnce(sql).catch(({ code, message, canRetry, cause }: RingMQError) => {
-        const need =
-          'the first use of keep, flows or schedules needs the rights CREATE and ALTER, and no running backup'
-        throw new RingMQError(code, `${need}: ${sql.split(/ \(\n| MODIFY/)[0]} (${message})`, { canRetry, cause })
-      })
-    }
+    await this.#define(
+      'the first use of debounceId, keep, flows or schedules needs the rights CREATE and ALTER, and no running backup',
+      [...hasBlocked ? [] : [`ALTER TABLE ${this.jobs} MODIFY ${stateColumn}`], ...this.#creations()]
+    )
     await this.#database.run(`UPDATE ${this.about} SET version = GREATEST(version, ${version})`)
     this.#isUpgraded = true
   }
@@ -142,6 +215,15 @@ export class MySQLTables {
     if (problem === undefined || this.has(column)) return
     const message = `${lack} until this statement has run: ${sql} (${problem.message})`
     throw new RingMQError(problem.code, message, { canRetry: problem.canRetry, cause: problem })
+  }
+
+  /** @param need  begins the message if a statement fails */
+  async #define (need: string, statements: readonly string[]): Promise<void> {
+    for (const sql of statements) {
+      await this.#database.runOnce(sql).catch(({ code, message, canRetry, cause }: RingMQError) => {
+        throw new RingMQError(code, `${need}: ${sql.split(/ \(\n| MODIFY/)[0]} (${message})`, { canRetry, cause })
+      })
+    }
   }
 
   async #readColumns (): Promise<void> {
@@ -232,6 +314,14 @@ export class MySQLTables {
         body_rest LONGBLOB,
         KEY by_due (topic, due_ms),
         KEY by_since (topic, since_ms)`
-    ].map(table => `CREATE TABLE IF NOT EXISTS ${table}\n) ENGINE = InnoDB ROW_FORMAT = DYNAMIC`)
+    ].map(creationOf)
   }
 }
+
+const creationOf = (table: string): string =>
+  `CREATE TABLE IF NOT EXISTS ${table}\n) ENGINE = InnoDB ROW_FORMAT = DYNAMIC`
+
+const needsControl = ({ debounceId, keepFailedMs }: Partial<NewJob>): boolean =>
+  (debounceId ?? keepFailedMs) !== undefined
+const needsUpgrade = ({ debounceId, keepMs }: Partial<NewJob>): boolean => (debounceId ?? keepMs) !== undefined
+const needsUniqueId = ({ uniqueId }: Partial<NewJob>): boolean => uniqueId !== undefined

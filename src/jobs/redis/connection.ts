@@ -18,14 +18,13 @@ import { scripts } from './scripts.ts'
 export interface Commands {
   info(section: string): Promise<string>
   incrby(key: string, count: number): Promise<number>
-  sadd(key: string, ...members: readonly string[]): Promise<number>
+  eval(lua: string, keyCount: number, keys: readonly string[], words: ReadonlyArray<string | number>): Promise<unknown>
   srem(key: string, member: string): Promise<number>
   smembers(key: string): Promise<string[]>
   get(key: string): Promise<string | null>
   setnx(key: string, value: number): Promise<number>
   exists(key: string): Promise<number>
-  zrange(key: string, first: number, last: number, ...more: readonly 'WITHSCORES'[]): Promise<string[]>
-  hexists(key: string, field: string): Promise<number>
+  zrange(key: string, first: number, last: number): Promise<string[]>
   hmget(key: string, ...fields: readonly string[]): Promise<Array<string | null>>
   hvals(key: string): Promise<string[]>
 }
@@ -97,6 +96,10 @@ export class RedisConnection {
       throw error
     }
     return connection
+  }
+
+  get isCluster (): boolean {
+    return this.#options.isCluster
   }
 
   close (): void {

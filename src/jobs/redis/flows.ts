@@ -11,20 +11,20 @@
  *   :totals      hash with the count and the bytes of the finished jobs; of a pinned job, only the result counts
  * ```
  *
- * Each of these jobs has `keep`, which may be 0 in a flow. A parent counts its unfinished children in `open`, and its
+ * Each of these jobs has `keep`, which may be 0. A parent counts its unfinished children in `open`, and its
  * buried descendants in `buried`. Jobs refer to each other by their id, followed by the base of their topic. One script
  * makes a change with all that follows from it, so the counts cannot go wrong.
  */
-import { resultsMax } from '../bounds.ts'
-import { putting, removing, script } from './lua.ts'
+import { putting, script } from './lua.ts'
 import { sweepJobsMax } from '../storage.ts'
 
 /** The memory that a finished job takes without its result. It counts towards the budget. */
 export const finishedJobBytes = 400
 
 const referring = `
-local function keysAt (base)
-  return setmetatable({}, { __index = function (_, name) return base .. name end })
+-- Whether the job was removed, or is finished and has expired.
+local function isGone (at, id, job)
+  return not job or (job.state == 'finished' and tonumber(redis.call('ZSCORE', at.finished, id)) <= now)
 end
 
 -- Returns the keys, the id and the job, which is nil if it was removed.
@@ -104,13 +104,21 @@ local function countBuried (id, job, change)
   end
 end
 
+local function unblock (at, id, job)
+  -- If the clock was set back, the job still waits no longer than its delay.
+  local left = math.min(job.wait, redis.call('ZSCORE', at.blocked, id) - now)
+  move(at, id, job, left > 0 and 'delayed' or 'ready', math.max(0, left))
+end
+
 -- Finishes a job. The recursion may change any other job of the flow, so each is loaded just before its use.
-local function finish (at, id, job, outcome, result)
+local function finish (at, id, job, outcome, result, endsReservations)
+  local isInFlow = job.parent or job.open
+  if not isInFlow and job.keep == 0 then return remove(at, id, job) end
+  removeFailure(at, id, job)
   if job.state == 'buried' then countBuried(id, job, -1) end
-  job.outcome, job.bytes = outcome, #result
+  job.outcome, job.bytes, job.trace = outcome, #result, nil
   if result == '' then redis.call('HDEL', at.bodies, id) else redis.call('HSET', at.bodies, id, result) end
   if job.unique and outcome == 'cancelled' then redis.call('HDEL', at.unique, job.unique) end
-  local isInFlow = job.parent or job.open
   account(at, isInFlow and 0 or 1, job.bytes)
   if not isInFlow then return keep(at, id, job, job.keep) end
   move(at, id, job, 'pinned', job.keep)
@@ -121,7 +129,9 @@ local function finish (at, id, job, outcome, result)
     for _, reference in ipairs(children) do
       local childAt, childId, child = follow(reference)
       if not child or child.outcome then unpin(childAt, childId, child)
-      elseif child.state ~= 'reserved' then finish(childAt, childId, child, 'cancelled', '') end
+      elseif endsReservations or child.state ~= 'reserved' then
+        finish(childAt, childId, child, 'cancelled', '', endsReservations)
+      end
     end
   end
   if job.parent then
@@ -129,12 +139,9 @@ local function finish (at, id, job, outcome, result)
     parent.open = parent.open - 1
     save(parentAt, parentId, parent)
     if parent.outcome then unpin(parentAt, parentId, parent)
-    elseif outcome == 'cancelled' and not job.runsAnyway then finish(parentAt, parentId, parent, 'cancelled', '')
-    elseif parent.open == 0 then
-      -- If the clock was set back, the parent still waits no longer than its delay.
-      local left = math.min(parent.wait, redis.call('ZSCORE', parentAt.blocked, parentId) - now)
-      move(parentAt, parentId, parent, left > 0 and 'delayed' or 'ready', math.max(0, left))
-    end
+    elseif outcome == 'cancelled' and not job.runsAnyway then
+      finish(parentAt, parentId, parent, 'cancelled', '', endsReservations)
+    elseif parent.open == 0 then unblock(parentAt, parentId, parent) end
   end
   unpin(at, id, load(at, id))
 end
@@ -148,7 +155,7 @@ end
 const describing = `${referring}
 -- Returns state, result, whether that was dropped, error and progress. A text that does not apply is empty.
 local function statusOf (at, id, job)
-  if not job or (job.state == 'finished' and tonumber(redis.call('ZSCORE', at.finished, id)) <= now) then
+  if isGone(at, id, job) then
     return { 'unknown', '', 0, '', '' }
   elseif job.outcome then
     local error = job.outcome == 'failed' and job.error or ''
@@ -162,41 +169,48 @@ local function statusOf (at, id, job)
 end
 `
 
-export const flowScripts = {
-  /**
-   * Runs in the root's topic. Takes the failure policy, the root's unique id or '', and for each job: id, the base of
-   * its topic, priority, delay, TTR, body, keep, and the index of its parent or ''. Returns the root's id.
-   */
-  putFlow: script(
-    '',
-    referring,
-    putting,
-    `
-local known = holderOf(ARGV[2])
-if known then return known end
-local children = {}
-for i = 3, #ARGV, 8 do
-  local id, at, parent = ARGV[i], keysAt(ARGV[i + 1]), ARGV[i + 7] ~= '' and 3 + 8 * ARGV[i + 7]
-  local job = { priority = tonumber(ARGV[i + 2]), ttr = tonumber(ARGV[i + 4]), keep = tonumber(ARGV[i + 6]) }
-  if parent then
-    job.parent, job.runsAnyway = ARGV[parent] .. ARGV[parent + 1], ARGV[1] == 'run' or nil
-    children[parent] = children[parent] or {}
-    table.insert(children[parent], id .. ARGV[i + 1])
+/** The function that stores a flow whose root is in this topic. It needs `putting`. */
+export const puttingFlow = `
+-- Reads the arguments from this index on: the failure policy, the root's unique id or '', and for each job what jobAt
+-- reads, and the index of its parent or ''. Returns the id of the root, or of the job that has its unique id.
+local function putFlow (first, isRun)
+  local known = holderOf(ARGV[first + 1])
+  if known then return known end
+  local children = {}
+  for i = first + 2, #ARGV, 8 do
+    local at, id, job, body, delay = jobAt(i)
+    local parent = ARGV[i + 7] ~= '' and first + 2 + 8 * ARGV[i + 7]
+    job.keep = job.keep or 0
+    if parent then
+      job.parent, job.runsAnyway = ARGV[parent] .. ARGV[parent + 1], ARGV[first] == 'run' or nil
+      children[parent] = children[parent] or {}
+      table.insert(children[parent], id .. ARGV[i + 1])
+    else
+      job.open, job.isRun = 0, isRun
+    end
+    if children[i] then
+      job.open = #children[i]
+      redis.call('HSET', at.children, id, cmsgpack.pack(children[i]))
+    end
+    put(at, id, job, body, delay, parent and '' or ARGV[first + 1])
   end
-  if children[i] then
-    job.open = #children[i]
-    redis.call('HSET', at.children, id, cmsgpack.pack(children[i]))
-  elseif not parent then
-    job.open = 0
-  end
-  put(at, id, job, ARGV[i + 5], tonumber(ARGV[i + 3]), parent and '' or ARGV[2])
+  return ARGV[#ARGV - 7]
 end
-return ARGV[#ARGV - 7]
+`
+
+export const flowScripts = {
+  putFlow: script('', putting, puttingFlow, 'return putFlow(1)'),
+
+  /** Takes references to jobs. Returns their statuses. */
+  statusesOf: script(
+    'no-writes',
+    describing,
+    `
+local found = {}
+for i, reference in ipairs(ARGV) do found[i] = statusOf(follow(reference)) end
+return found
 `
   ),
-
-  /** Takes an id. Returns the job's status. */
-  statusOf: script('no-writes', describing, 'return statusOf(keysAt(base), ARGV[1], load(keys, ARGV[1]))'),
 
   /** Takes an id. Returns for each child: its reference, and its status. */
   childrenOf: script(
@@ -208,18 +222,6 @@ for i, reference in ipairs(childrenOf(keysAt(base), ARGV[1])) do
   found[i] = { reference, statusOf(follow(reference)) }
 end
 return found
-`
-  ),
-
-  /** Takes the budget in bytes. Returns the count and the bytes that are left, and 1 if there is more to remove. */
-  trimResults: script(
-    'allow-oom',
-    removing,
-    finishing,
-    `
-local _, hasMore = trim(${resultsMax}, tonumber(ARGV[1]))
-local count, bytes = totals(own)
-return { count, bytes, hasMore and 1 or 0 }
 `
   )
 } as const

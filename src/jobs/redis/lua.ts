@@ -13,7 +13,7 @@
  * ```
  *
  * Ids are padded to 16 digits, because Redis sorts members with equal scores as text. A job is in exactly one of the
- * sorted sets, which is its state. Results, flows and schedules add states and keys (flows.ts,
+ * sorted sets, which is its state. Other features add states and keys (flows.ts, control.ts,
  * schedule-scripts.ts). Scripts derive those names from the topic's *base*, so that plain jobs do not send them.
  */
 export const keyNames = ['ready', 'delayed', 'reserved', 'buried', 'jobs', 'bodies', 'clock', 'unique'] as const
@@ -26,6 +26,10 @@ local keys = {
 local base = KEYS[1]:sub(1, -6)
 local time = redis.call('TIME')
 local now = time[1] * 1000 + math.floor(time[2] / 1000)
+
+local function keysAt (base)
+  return setmetatable({}, { __index = function (_, name) return base .. name end })
+end
 
 local function load (at, id)
   local packed = redis.call('HGET', at.jobs, id)
@@ -66,12 +70,21 @@ export const script = (flags: '' | 'allow-oom' | 'no-writes', ...parts: readonly
 /** The functions that store a new job. */
 export const putting = `
 -- Returns the id of the job or the result that has this unique id.
-local function holderOf (unique)
-  local id = unique ~= '' and redis.call('HGET', keys.unique, unique)
+local function holderOf (unique, at)
+  at = at or keys
+  local id = unique ~= '' and redis.call('HGET', at.unique, unique)
   -- An earlier version of this library deletes jobs but leaves their unique ids behind.
-  if not id or redis.call('HEXISTS', keys.jobs, id) == 0 then return nil end
-  local expiry = redis.call('ZSCORE', base .. 'finished', id)
+  if not id or redis.call('HEXISTS', at.jobs, id) == 0 then return nil end
+  local expiry = redis.call('ZSCORE', at.finished or base .. 'finished', id)
   return (not expiry or tonumber(expiry) > now) and id or nil
+end
+
+-- Reads a new job from the arguments: id, the base of its topic, priority, delay, TTR, body, and options as JSON or ''.
+-- Returns the first five arguments of put.
+local function jobAt (i)
+  local job = ARGV[i + 6] == '' and {} or cjson.decode(ARGV[i + 6])
+  job.priority, job.ttr = tonumber(ARGV[i + 2]), tonumber(ARGV[i + 4])
+  return keysAt(ARGV[i + 1]), ARGV[i], job, ARGV[i + 5], tonumber(ARGV[i + 3])
 end
 
 local function put (at, id, job, body, delay, unique)
@@ -81,13 +94,28 @@ local function put (at, id, job, body, delay, unique)
     job.unique = unique
     redis.call('HSET', at.unique, unique, id)
   end
-  move(at, id, job, (job.open or 0) > 0 and 'blocked' or delay > 0 and 'delayed' or 'ready', delay)
+  local isBlocked = (job.open or 0) > 0 or job.debounce
+  move(at, id, job, isBlocked and 'blocked' or delay > 0 and 'delayed' or 'ready', delay)
 end
 `
 
-/** The function that removes a job of any state. */
+/** The functions that remove a job of any state. */
 export const removing = `
+local function removeStack (base, id)
+  local left = redis.call('DECRBY', base .. 'stackBytes', redis.call('HSTRLEN', base .. 'stacks', id))
+  redis.call('HDEL', base .. 'stacks', id)
+  if left <= 0 then redis.call('DEL', base .. 'stackBytes') end
+end
+
+-- Removes what other keys hold about a job's failure.
+local function removeFailure (at, id, job)
+  if job.stackOf then removeStack(at.ready:sub(1, -6), id) end
+  if job.keepFailed then redis.call('ZREM', at.expiring or base .. 'expiring', id) end
+  job.stackOf, job.keepFailed = nil, nil
+end
+
 local function remove (at, id, job)
+  removeFailure(at, id, job)
   redis.call('ZREM', at[job.state], id)
   redis.call('HDEL', at.jobs, id)
   redis.call('HDEL', at.bodies, id)

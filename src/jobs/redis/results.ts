@@ -3,11 +3,12 @@
  *
  * A script sees one topic, so a completion or a sweep bounds only the results of its own. Every program that uses the
  * storage therefore also visits all topics now and then. It removes the expired results of topics that have no worker
- * any more, and if the topics together exceed the budget, it shrinks all of them by the same factor.
+ * any more, and if the topics together exceed the budget, it shrinks all of them by the same factor. The same holds
+ * for stack traces. A visit also repairs what older versions have left, and removes empty topics from the registry.
  */
 import { systemClock } from '../../base/clock.ts'
 import { RingMQError } from '../../client/errors/error.ts'
-import { resultsBytesMax, resultsMax } from '../bounds.ts'
+import { resultsBytesMax, resultsMax, stacksBytesMax } from '../bounds.ts'
 import { type RedisTopics, textOf } from './topics.ts'
 import type { StatusState, StoredChild, StoredStatus } from '../storage-features.ts'
 
@@ -19,12 +20,19 @@ const visitPauseMsMin = 10_000
 /** With many topics, a program visits about a hundred in a second. */
 const visitPauseMsPerTopic = 10
 const knownTopicsMax = 10_000
+/** A visit leaves the rest of a topic to the next one, because older programs may keep adding to it. */
+const tidyStepsMax = 2000
 
-type Trimmed = readonly [count: number, bytes: number, hasMore: number]
+type Tidied = readonly [count: number, bytes: number, stackBytes: number, hasJobs: number, hasMore: number]
+export interface PolledJob {
+  readonly id: number
+  readonly topic?: string | undefined
+}
 type StatusWords = readonly [state: Buffer, result: Buffer, isDropped: number, error: Buffer, progress: Buffer]
 
 export class RedisResults {
   readonly bytesMax: number
+  readonly stacksBytesMax: number
   readonly #topics: RedisTopics
   /** The topics of pending jobs that this program has put or polled, so that it need not search all topics. */
   readonly #knownTopics = new Map<number, string>()
@@ -36,6 +44,7 @@ export class RedisResults {
   constructor (topics: RedisTopics, memoryBytesMax: number) {
     this.#topics = topics
     this.bytesMax = Math.min(resultsBytesMax, Math.floor(memoryBytesMax * memoryShare) || Infinity)
+    this.stacksBytesMax = stacksBytesMax(memoryBytesMax || Infinity)
   }
 
   /** @throws RingMQError  STORAGE_FAILED if a newer version has stored the jobs */
@@ -50,34 +59,49 @@ export class RedisResults {
     this.#isUpgraded ||= found === version
   }
 
-  /** Call it before storing a job with a result, a flow or a schedule. */
+  /** Call it before storing a job with a result or a debounce id, a flow or a schedule. */
   async upgrade (): Promise<void> {
     if (!this.#isUpgraded) await this.#topics.request(async client => await client.setnx(this.#versionKey, version))
     this.#isUpgraded = true
     this.maybeVisit()
   }
 
-  async status (id: number): Promise<StoredStatus> {
+  async statuses (jobs: readonly PolledJob[]): Promise<StoredStatus[]> {
     this.maybeVisit()
-    const topic = this.#knownTopics.get(id) ?? await this.#topics.topicOf(id)
-    if (topic === undefined) return { state: 'unknown' }
-    const status = statusOf(await this.#topics.run('statusOf', topic, [textOf(id)]) as StatusWords)
-    this.#knownTopics.delete(id)
-    if (status.state === 'pending') this.noteTopic(id, topic)
-    return status
+    const known = jobs.map(({ id, topic }) => topic ?? this.#knownTopics.get(id))
+    const sought = jobs.filter((_, index) => known[index] === undefined).map(({ id }) => id)
+    const located = sought.length === 0 ? undefined : await this.#topics.locate(sought)
+    const found = jobs.flatMap(({ id }, index) => {
+      const topic = known[index] ?? located!.get(id)
+      return topic === undefined ? [] : [{ id, topic, index }]
+    })
+    const statuses = jobs.map((): StoredStatus => ({ state: 'unknown' }))
+    await Promise.all(
+      this.#topics.groups(found, ({ topic }) => topic).map(async group => {
+        const references = group.map(({ id, topic }) => textOf(id) + this.#topics.baseOf(topic))
+        const words = await this.#topics.run('statusesOf', group[0]!.topic, references) as StatusWords[]
+        for (const [i, { id, topic, index }] of group.entries()) {
+          statuses[index] = statusOf(words[i]!)
+          if (statuses[index].state === 'pending') this.noteTopic(id, topic)
+          else this.#knownTopics.delete(id)
+        }
+      })
+    )
+    return statuses
   }
 
-  /**
-   * Call it for each new job that the program may wait for. A search could miss the first job of a topic, while another
-   * program that has found the topic empty removes it from the list and adds it again.
-   */
+  async topicOf (id: number): Promise<string | undefined> {
+    return this.#knownTopics.get(id) ?? (await this.#topics.locate([id])).get(id)
+  }
+
+  /** Call it for each new job that the program may wait for. */
   noteTopic (id: number, topic: string): void {
     this.#knownTopics.set(id, topic)
     if (this.#knownTopics.size > knownTopicsMax) this.#knownTopics.delete(this.#knownTopics.keys().next().value!)
   }
 
   async children (id: number): Promise<StoredChild[]> {
-    const topic = await this.#topics.topicOf(id)
+    const topic = await this.topicOf(id)
     if (topic === undefined) return []
     const children = await this.#topics.run('childrenOf', topic, [textOf(id)]) as Array<[Buffer, StatusWords]>
     return children.map(([reference, words]) => ({
@@ -102,25 +126,27 @@ export class RedisResults {
 
   /** @returns the number of topics */
   async #visit (): Promise<number> {
-    if (!this.#isUpgraded) await this.readVersion()
-    if (!this.#isUpgraded) return 0
-    const sizes = new Map<string, number>()
-    let [count, bytes] = [0, 0]
-    for (const topic of await this.#topics.list()) {
-      const [topicCount, topicBytes] = await this.#trim(topic, this.bytesMax)
-      sizes.set(topic, topicBytes)
-      count += topicCount
-      bytes += topicBytes
+    const { registry } = this.#topics
+    const sizes = new Map<string, Tidied>()
+    for (const topic of await registry.list()) sizes.set(topic, await this.#tidy(topic))
+    const total = (index: 0 | 1 | 2): number => sizes.values().reduce((sum, size) => sum + size[index], 0)
+    const resultsFactor = Math.min(resultsMax / total(0), this.bytesMax / total(1))
+    const stacksFactor = this.stacksBytesMax / total(2)
+    for (const [topic, [, bytes, stackBytes]] of sizes) {
+      if (resultsFactor < 1) await this.#tidy(topic, { bytesMax: Math.floor(bytes * resultsFactor) })
+      if (stacksFactor < 1) await this.#tidy(topic, { stacksBytesMax: Math.floor(stackBytes * stacksFactor) })
     }
-    const factor = Math.min(resultsMax / count, this.bytesMax / bytes)
-    if (factor < 1) { for (const [topic, size] of sizes) await this.#trim(topic, Math.floor(size * factor)) }
+    await registry.prune(async topic => (await this.#tidy(topic))[3] === 1)
     return sizes.size
   }
 
-  async #trim (topic: string, bytesMax: number): Promise<Trimmed> {
-    for (;;) {
-      const trimmed = await this.#topics.run('trimResults', topic, [bytesMax]) as Trimmed
-      if (trimmed[2] === 0) return trimmed
+  async #tidy (
+    topic: string,
+    { bytesMax = this.bytesMax, stacksBytesMax = this.stacksBytesMax } = {}
+  ): Promise<Tidied> {
+    for (let steps = 1;; steps++) {
+      const tidied = await this.#topics.run('tidy', topic, [bytesMax, stacksBytesMax]) as Tidied
+      if (tidied[4] === 0 || steps === tidyStepsMax) return tidied
     }
   }
 }

@@ -143,7 +143,7 @@ export class RedisSchedules {
       await this.#topics.run('stepSchedule', topic, words)
       return
     }
-    const [id] = await this.#topics.newIds(1) as [number]
+    const [id] = await this.#topics.registry.newIds(1, [topic]) as [number]
     words.push(
       JSON.stringify({ ...record, ...after(id), lastTopic: topic }),
       textOf(id),
@@ -152,7 +152,7 @@ export class RedisSchedules {
       ttrMs,
       keepMs ?? ''
     )
-    await Promise.all([this.#topics.run('stepSchedule', topic, words), this.#topics.remember([topic])])
+    await Promise.all([this.#topics.run('stepSchedule', topic, words), this.#topics.registry.remember([topic])])
   }
 
   /**

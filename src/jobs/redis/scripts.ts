@@ -3,7 +3,9 @@
  * is out of memory. A script defines the functions for results and flows only once it has met such a job, because
  * defining them costs time in each call.
  */
+import { searchBounds } from '../../base/domain/job-search.ts'
 import { resultsMax } from '../bounds.ts'
+import { controlling, controlScripts } from './control.ts'
 import { finishedJobBytes, finishing, flowScripts } from './flows.ts'
 import { putting, removing, script } from './lua.ts'
 import { findingDue, scheduleScripts } from './schedule-scripts.ts'
@@ -20,40 +22,72 @@ local function isHeld (id, job, token)
 end
 `
 
-/** Whether the job keeps its result, and its unique id if a schedule has put it, or else 0. */
-const options = '(job.parent or (job.keep or 0) > 0) and 1 or 0, job.isRun and job.unique or 0'
+/** What `storedJob` reads. A text that does not apply is 0. */
+const storedWords = `id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id),
+  (job.parent or (job.keep or 0) > 0) and 1 or 0, job.isRun and job.unique or 0, job.trace or 0`
+
+const seeing = `
+-- Returns what seenJob reads for the unfinished jobs among these, and the ids beyond the limit on their bodies.
+local function see (ids, bytesLeft)
+  local found, rest = {}, {}
+  for _, id in ipairs(ids) do
+    local job = bytesLeft > 0 and load(keys, id)
+    if bytesLeft <= 0 then
+      rest[#rest + 1] = id
+    elseif job and not job.outcome then
+      local isTimed = job.state == 'delayed' or job.state == 'reserved'
+      local left = isTimed and math.max(0, redis.call('ZSCORE', keys[job.state], id) - now) or 0
+      local stack = job.stackOf and job.stackOf == job.error and redis.call('HGET', base .. 'stacks', id)
+      found[#found + 1] = {
+        ${storedWords}, job.state, left, job.error or '', stack or '', (job.parent or ''):sub(1, 16)
+      }
+      bytesLeft = bytesLeft - #found[#found][6]
+    end
+  end
+  return found, rest
+end
+`
+
+const unlessPaused = "if redis.call('EXISTS', base .. 'paused') == 1 then return {} end"
 
 export const scripts = {
-  /** Takes for each job: id, priority, delay, TTR, body, unique id or '', keep or ''. Returns the jobs' ids. */
+  /** Takes for each job what `jobAt` reads, and its unique id or ''. Returns the jobs' ids. */
   put: script(
     '',
     putting,
     `
 local ids = {}
-for i = 1, #ARGV, 7 do
-  local known = holderOf(ARGV[i + 5])
-  if not known then
-    local job = { priority = tonumber(ARGV[i + 1]), ttr = tonumber(ARGV[i + 3]), keep = tonumber(ARGV[i + 6]) }
-    put(keys, ARGV[i], job, ARGV[i + 4], tonumber(ARGV[i + 2]), ARGV[i + 5])
+for i = 1, #ARGV, 8 do
+  local at, id, job, body, delay = jobAt(i)
+  if ARGV[i + 1] == base and not job.debounce then at = keys end
+  local known = holderOf(ARGV[i + 7], at)
+  if not known then put(at, id, job, body, delay, ARGV[i + 7]) end
+  if job.debounce then
+    ${removing}
+    ${finishing}
+    ${controlling}
+    debounce(at, id, job)
   end
-  ids[#ids + 1] = known or ARGV[i]
+  ids[#ids + 1] = known or id
 end
 return ids
 `
   ),
 
-  /** Takes count and token. Returns for each job: id, priority, TTR, attempts, crashes, body, and the options. */
+  /** Takes a count. Returns the id and the priority of each job that a claim would reserve. */
+  nextReady: script('no-writes', unlessPaused, "return redis.call('ZRANGE', keys.ready, 0, ARGV[1] - 1, 'WITHSCORES')"),
+
+  /** Takes count and token. Returns the jobs. */
   claim: script(
     'allow-oom',
+    unlessPaused,
     `
 local found = {}
-for _, id in ipairs(redis.call('ZRANGE', keys.ready, 0, ARGV[1] - 1)) do
+for i, id in ipairs(redis.call('ZRANGE', keys.ready, 0, ARGV[1] - 1)) do
   local job = load(keys, id)
   job.attempts = job.attempts + 1
   move(keys, id, job, 'reserved', job.ttr, ARGV[2])
-  for _, value in ipairs({
-    id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id), ${options}
-  }) do found[#found + 1] = value end
+  found[i] = { ${storedWords} }
 end
 return found
 `
@@ -61,8 +95,9 @@ return found
 
   /**
    * Takes id, token or '', and the new state. For `deleted`, it then takes the budget for results in bytes, and
-   * optionally the result and 1 if that was dropped. Otherwise it takes the delay, the priority or '', the attempts to
-   * refund, and the error if there is one. Returns 1 on success.
+   * optionally the result, 1 if that was dropped, and 1 if the completion is late. Otherwise it takes the delay, the
+   * priority or '', the attempts to refund, and optionally the error, its stack trace, and the budget for those.
+   * Returns 1 on success.
    */
   finish: script(
     'allow-oom',
@@ -71,36 +106,54 @@ return found
     `
 local id, token, state = ARGV[1], ARGV[2], ARGV[3]
 local job = load(keys, id)
-if not job or not isHeld(id, job, token) or (job.state == 'blocked' and state ~= 'deleted') then return 0 end
-if state ~= 'deleted' then job.error = ARGV[7] or job.error end
-if job.keep then
-  ${finishing}
-  local outcome, result = nil, ''
-  if state == 'deleted' and token ~= '' then
-    local given = ARGV[5] or ''
-    local fits = trim(${resultsMax - 1}, ARGV[4] - ${finishedJobBytes} - #given)
-    outcome, result = 'done', fits and given or ''
-    job.isDropped = ARGV[6] == '1' or result ~= given or nil
-  elseif state == 'deleted' or isOrphan(job) then
-    outcome = 'cancelled'
-  elseif state == 'buried' and job.runsAnyway then
-    outcome = 'failed'
+if not job or not isHeld(id, job, token) then return 0 end
+if job.state == 'blocked' and (state ~= 'deleted' or ARGV[7] == '1') then return 0 end
+if state ~= 'deleted' and ARGV[7] then
+  if job.stackOf then removeStack(base, id) end
+  job.error, job.stackOf = ARGV[7], nil
+  if ARGV[8] and (redis.call('GET', base .. 'stackBytes') or 0) + #ARGV[8] <= tonumber(ARGV[9]) then
+    redis.call('HSET', base .. 'stacks', id, ARGV[8])
+    redis.call('INCRBY', base .. 'stackBytes', #ARGV[8])
+    job.stackOf = job.error
   end
-  if outcome then
-    finish(own, id, job, outcome, result)
-    return 1
-  end
-  if (job.state == 'buried') ~= (state == 'buried') then countBuried(id, job, state == 'buried' and 1 or -1) end
 end
-if state == 'deleted' then
-  remove(keys, id, job)
+
+local function moveOn ()
+  if job.state == 'buried' then job.attempts, job.crashes = 0, 0 end
+  job.attempts = job.attempts - ARGV[6]
+  job.priority = tonumber(ARGV[5]) or job.priority
+  if job.keepFailed and state == 'buried' then
+    redis.call('ZADD', base .. 'expiring', now + job.keepFailed, id)
+    return move(keys, id, job, state, job.keepFailed)
+  end
+  if job.keepFailed then redis.call('ZREM', base .. 'expiring', id) end
+  local delay = tonumber(ARGV[4])
+  move(keys, id, job, delay > 0 and 'delayed' or state, delay)
+end
+
+if not job.keep then
+  if state == 'deleted' then remove(keys, id, job) else moveOn() end
   return 1
 end
-if job.state == 'buried' then job.attempts, job.crashes = 0, 0 end
-job.attempts = job.attempts - ARGV[6]
-job.priority = tonumber(ARGV[5]) or job.priority
-local delay = tonumber(ARGV[4])
-move(keys, id, job, delay > 0 and 'delayed' or state, delay)
+
+${finishing}
+if state == 'deleted' and (token ~= '' or ARGV[7] == '1') then
+  local given = ARGV[5] or ''
+  local result = trim(${resultsMax - 1}, ARGV[4] - ${finishedJobBytes} - #given) and given or ''
+  job.isDropped = ARGV[6] == '1' or result ~= given or nil
+  finish(own, id, job, 'done', result)
+elseif state == 'deleted' or isOrphan(job) then
+  finish(own, id, job, 'cancelled', '')
+elseif state == 'buried' and job.runsAnyway then
+  finish(own, id, job, 'failed', '')
+else
+  if (job.state == 'buried') ~= (state == 'buried') then countBuried(id, job, state == 'buried' and 1 or -1) end
+  moveOn()
+end
+if job.debounce then
+  ${controlling}
+  settle(own, job.debounce)
+end
 return 1
 `
   ),
@@ -136,12 +189,20 @@ end
 local function finishes ()
   ${removing}
   ${finishing}
+  ${controlling}
   return {
-    removeExpired = function () trim(math.huge, math.huge) end,
-    cancelOrphan = function (id, job)
-      if not isOrphan(job) then return false end
-      finish(own, id, job, 'cancelled', '')
-      return true
+    makeReady = function (id, job)
+      if isOrphan(job) then return cancel(own, id, job) end
+      move(keys, id, job, 'ready')
+      if job.debounce then settle(own, job.debounce) end
+    end,
+    removeExpired = function (count)
+      for _, id in ipairs(redis.call('ZRANGEBYSCORE', own.expiring, '-inf', now, 'LIMIT', 0, count)) do
+        local job = load(keys, id)
+        if isExpiring(job) then cancel(own, id, job) else redis.call('ZREM', own.expiring, id) end
+      end
+      settleSome(own.successors)
+      trim(math.huge, math.huge)
     end
   }
 end
@@ -158,13 +219,16 @@ for _, key in ipairs(timed) do
   for _, id in ipairs(redis.call('ZRANGEBYSCORE', key, '-inf', now, 'LIMIT', 0, left)) do
     local job = load(keys, id)
     if job.state == 'reserved' then job.crashes, job.error = job.crashes + 1, ${JSON.stringify(expiredText)} end
-    if not (job.parent and finishes().cancelOrphan(id, job)) then move(keys, id, job, 'ready') end
+    if job.parent or job.debounce then finishes().makeReady(id, job) else move(keys, id, job, 'ready') end
     left = left - 1
   end
-  awaitFirst(key)
 end
-if redis.call('EXISTS', base .. 'finished', base .. 'due') == 0 then return next end
-finishes().removeExpired()
+local hasMore = redis.call('EXISTS', base .. 'finished', base .. 'due', base .. 'expiring', base .. 'successors') > 0
+-- Each buried job that expires may cancel a whole flow, so a sweep takes few of them.
+if hasMore then finishes().removeExpired(${sweepJobsMax / 10}) end
+for _, key in ipairs(timed) do awaitFirst(key) end
+if not hasMore then return next end
+awaitFirst(base .. 'expiring')
 ${findingDue}
 if #dueSchedules(1) > 0 then return ${Swept.schedulesAreDue} end
 awaitFirst(base .. 'due')
@@ -172,28 +236,52 @@ return next
 `
   ),
 
-  /**
-   * Takes ids. Returns for each unfinished job what `claim` does, and then its state, the milliseconds left, its last
-   * error or '', and its parent's id or ''.
-   */
-  see: script(
+  /** Takes an id. Returns a list with the job, or an empty one. */
+  see: script('no-writes', seeing, 'return (see(ARGV, math.huge))'),
+
+  /** Takes a state or `failed`, and a count. Returns the first jobs. */
+  seeFirst: script(
+    'no-writes',
+    seeing,
+    `
+local key = base .. ARGV[1]
+local ids = ARGV[1] == 'failed' and redis.call('SRANDMEMBER', key, ARGV[2]) or redis.call('ZRANGE', key, 0, ARGV[2] - 1)
+return (see(ids, math.huge))
+`
+  ),
+
+  /** Takes a cursor of `HSCAN`, and the ids that the last step has left over. Returns the next of both, and jobs. */
+  seeNext: script(
+    'no-writes',
+    seeing,
+    `
+local cursor, ids = table.remove(ARGV, 1), ARGV
+if #ids == 0 then
+  local page = redis.call('HSCAN', keys.jobs, cursor, 'COUNT', ${searchBounds.stepJobsMax})
+  cursor = page[1]
+  for i = 1, #page[2], 2 do ids[#ids + 1] = page[2][i] end
+end
+local found, rest = see(ids, ${searchBounds.stepBytesMax})
+return { cursor, rest, found }
+`
+  ),
+
+  /** Takes the number of ids, the ids, and bases. Returns the index of each id that it finds, with that of its base. */
+  locate: script(
     'no-writes',
     `
-local found = {}
-for _, id in ipairs(ARGV) do
-  local job = load(keys, id)
-  if job and not job.outcome then
-    local isTimed = job.state == 'delayed' or job.state == 'reserved'
-    local left = isTimed and math.max(0, redis.call('ZSCORE', keys[job.state], id) - now) or 0
-    for _, value in ipairs({
-      id, job.priority, job.ttr, job.attempts, job.crashes, redis.call('HGET', keys.bodies, id), ${options},
-      job.state, left, job.error or '', (job.parent or ''):sub(1, 16)
-    }) do found[#found + 1] = value end
+local count, found = tonumber(ARGV[1]), {}
+for i = count + 2, #ARGV do
+  for index, job in ipairs(redis.call('HMGET', ARGV[i] .. 'jobs', unpack(ARGV, 2, count + 1))) do
+    if job then found[#found + 1] = { index - 1, i - count - 2 } end
   end
 end
 return found
 `
   ),
+
+  /** Takes a unique id. Returns the id of its job, or nil. */
+  findId: script('no-writes', putting, 'return holderOf(ARGV[1])'),
 
   /** Returns the counts of delayed, ready, reserved, buried, blocked and failed jobs, and of all jobs and results. */
   countJobs: script(
@@ -209,5 +297,6 @@ return counts
   ),
 
   ...flowScripts,
+  ...controlScripts,
   ...scheduleScripts
 } as const

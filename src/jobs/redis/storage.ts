@@ -2,16 +2,20 @@
  * Stores jobs in Redis, for programs on any machine. Each change is one script (`scripts.ts`), so that no two
  * workers can get the same job.
  */
-import { tickOfRunKey } from '../../base/timing/timing.ts'
 import type { Duration } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
 import { checkedTimeout, checkOptions } from '../arguments.ts'
+import { tooManyPauses } from '../bounds.ts'
 import { parsedUrl } from '../connection-problems.ts'
 import { RedisConnection, type RedisConnectionOptions } from './connection.ts'
-import { RedisResults } from './results.ts'
+import { admittingPause } from './control.ts'
+import { type PolledJob, RedisResults } from './results.ts'
 import { RedisSchedules } from './schedules.ts'
 import { Swept } from './scripts.ts'
 import { type Argument, RedisTopics, textOf } from './topics.ts'
+import { flowWords, jobWords, seenJob, storedJob } from './words.ts'
+import { matching } from '../search-step.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage } from '../storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -29,9 +33,9 @@ import {
   type NewJob,
   type Outcome,
   type SeenJob,
-  seenState,
   type StoredJob
 } from '../storage.ts'
+import { SuccessorWatch } from '../successor-watch.ts'
 
 /** Options of `new RedisStorage()`. */
 export interface RedisStorageOptions {
@@ -61,13 +65,14 @@ type Counted = readonly [
 ]
 
 /**
- * Stores jobs in Redis 7 or later, for programs on any machine. It needs the package `ioredis`. It has results, flows
- * and schedules, but no keys or limits. In a cluster, all jobs of a flow must have the same topic.
+ * Stores jobs in Redis 7 or later, for programs on any machine. It needs the package `ioredis`. It has all features
+ * except keys and limits. In a cluster, all jobs of a flow must have the same topic.
  */
 export class RedisStorage implements JobStorage {
   readonly isShared = true
   readonly #options: RedisConnectionOptions
   readonly #prefix: string
+  readonly #successors = new SuccessorWatch(async topic => await this.#topics.run('settleSuccessors', topic, []) === 1)
   #connection: RedisConnection | undefined
   // `open` creates these.
   #topics!: RedisTopics
@@ -121,20 +126,34 @@ export class RedisStorage implements JobStorage {
   }
 
   async put (jobs: readonly NewJob[]): Promise<number[]> {
-    if (jobs.some(({ keepMs }) => keepMs !== undefined)) await this.#results.upgrade()
-    const ids = await this.#topics.newIds(jobs.length)
-    await Promise.all([...Map.groupBy(jobs.keys(), index => jobs[index]!.topic)].map(async ([topic, indexes]) => {
-      const words = indexes.flatMap(index => {
-        const { priority, delayMs, ttrMs, body, uniqueId = '', keepMs = '' } = jobs[index]!
-        return [textOf(ids[index]!), priority, delayMs, ttrMs, body, uniqueId, keepMs]
-      })
-      const [found] = await Promise.all([this.#topics.run('put', topic, words), this.#topics.remember([topic])])
+    return (await this.add(jobs)).map(({ id }) => id)
+  }
+
+  async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
+    if (jobs.length === 0) return []
+    const { registry } = this.#topics
+    const topics = topicsOf(jobs)
+    // The ids are drawn at once, because they give debounced puts their order.
+    const [, ids] = await Promise.all([
+      jobs.some(({ keepMs, debounceId }) => (keepMs ?? debounceId) !== undefined) && this.#results.upgrade(),
+      registry.newIds(jobs.length, topics)
+    ])
+    const added: AddedJob[] = []
+    const puts = this.#topics.groups([...jobs.keys()], index => jobs[index]!.topic).map(async indexes => {
+      const words: Argument[] = []
+      for (const i of indexes) words.push(...jobWords(this.#topics, jobs[i]!, ids[i]!), jobs[i]!.uniqueId ?? '')
+      const found = await this.#topics.run('put', jobs[indexes[0]!]!.topic, words) as Buffer[]
       for (const [i, index] of indexes.entries()) {
-        ids[index] = Number((found as Buffer[])[i])
-        if (jobs[index]!.keepMs !== undefined) this.#results.noteTopic(ids[index], topic)
+        const [id, { topic, keepMs, debounceId }] = [Number(found[i]), jobs[index]!]
+        added[index] = { id, isNew: id === ids[index] }
+        if (keepMs !== undefined) this.#results.noteTopic(id, topic)
+        if (debounceId !== undefined) this.#successors.add(topic)
       }
-    }))
-    return ids
+    })
+    const results = await Promise.allSettled([...puts, registry.remember(topics)])
+    const errors = results.flatMap(result => result.status === 'rejected' ? [result.reason as RingMQError] : [])
+    if (errors.length > 0) throw failedPut(errors, topicsOf(jobs.filter((_, index) => added[index]?.isNew)))
+    return added
   }
 
   async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
@@ -156,13 +175,16 @@ export class RedisStorage implements JobStorage {
   async finish ({ id, topic }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
     const words: Argument[] = [textOf(id), token ?? '', outcome.to]
     if (outcome.to === 'deleted') {
-      const { result, isResultDropped = false } = outcome
+      const { result, isResultDropped = false, isLate = false } = outcome
       words.push(this.#results.bytesMax)
-      if (result !== undefined || isResultDropped) words.push(result ?? '', Number(isResultDropped))
+      if (result !== undefined || isResultDropped || isLate) {
+        words.push(result ?? '', Number(isResultDropped), Number(isLate))
+      }
     } else {
       const delayMs = outcome.to === 'ready' ? outcome.delayMs : 0
       words.push(delayMs, outcome.priority ?? '', Number(isPostponed(token, outcome)))
-      if (outcome.error !== undefined) words.push(outcome.error)
+      const { error, stack } = outcome
+      if (error !== undefined) words.push(error, ...stack === undefined ? [] : [stack, this.#results.stacksBytesMax])
     }
     return await this.#topics.run('finish', topic, words) === 1
   }
@@ -174,6 +196,7 @@ export class RedisStorage implements JobStorage {
 
   async sweep (topics: readonly string[]): Promise<number> {
     const waits = await Promise.all(topics.map(async topic => {
+      this.#topics.registry.renew(topic)
       const waitMs = await this.#topics.run('sweep', topic, []) as number
       if (waitMs === Swept.schedulesAreDue) return await this.#schedules.tick(topic)
       return waitMs === Swept.nothingWaits ? Infinity : waitMs
@@ -183,24 +206,24 @@ export class RedisStorage implements JobStorage {
   }
 
   async find (id: number): Promise<SeenJob | undefined> {
-    const topic = await this.#topics.topicOf(id)
-    return topic === undefined ? undefined : (await this.#see(topic, [textOf(id)]))[0]
+    const topic = await this.#results.topicOf(id)
+    return topic === undefined ? undefined : (await this.#see('see', topic, [textOf(id)]))[0]
   }
 
   async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
-    const key = this.#topics.baseOf(topic) + state
-    return await this.#see(topic, await this.#topics.request(async client => await client.zrange(key, 0, count - 1)))
+    return await this.#see('seeFirst', topic, [state, count])
   }
 
   async counts (topic?: string): Promise<Map<string, JobCounts>> {
-    const topics = topic === undefined ? await this.#topics.list() : [topic]
+    this.#results.maybeVisit()
+    const topics = topic === undefined ? await this.#topics.registry.list() : [topic]
     const found = await Promise.all(topics.map(async (topic): Promise<Array<[string, JobCounts]>> => {
       const [delayed, ready, reserved, buried, blocked, failed, all] = await this.#topics.run(
         'countJobs',
         topic,
         []
       ) as Counted
-      if (all === 0) await this.#topics.forget(topic)
+      if (all > 0) this.#topics.registry.renew(topic)
       if (delayed + ready + reserved + buried + blocked === 0) return []
       return [[topic, { delayed, ready, reserved, buried, ...blocked > 0 && { blocked }, ...failed > 0 && { failed } }]]
     }))
@@ -208,28 +231,68 @@ export class RedisStorage implements JobStorage {
   }
 
   async status (id: number): Promise<StoredStatus> {
-    return await this.#results.status(id)
+    return (await this.statuses([{ id }]))[0]!
+  }
+
+  async statuses (jobs: readonly PolledJob[]): Promise<StoredStatus[]> {
+    return await this.#results.statuses(jobs)
   }
 
   async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
-    const topics = [...new Set(jobs.map(({ topic }) => topic))]
+    return (await this.addFlow(jobs, onChildFailure)).id
+  }
+
+  async addFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
+    const topics = topicsOf(jobs)
     if (this.#options.isCluster && topics.length > 1) {
       const found = `this one has ${JSON.stringify(topics[0])} and ${JSON.stringify(topics[1])}`
       throw new RingMQError('NOT_SUPPORTED', `in a Redis Cluster, all jobs of a flow need the same topic, but ${found}`)
     }
-    await this.#results.upgrade()
-    const ids = await this.#topics.newIds(jobs.length)
-    const words = jobs.flatMap((
-      { topic, priority, delayMs, ttrMs, body, keepMs = 0, parent = '' },
-      index
-    ) => [textOf(ids[index]!), this.#topics.baseOf(topic), priority, delayMs, ttrMs, body, keepMs, parent])
-    const { topic, uniqueId = '' } = jobs.at(-1)!
+    const { registry } = this.#topics
+    const [, ids] = await Promise.all([this.#results.upgrade(), registry.newIds(jobs.length, topics)])
+    const { topic } = jobs.at(-1)!
     const [root] = await Promise.all([
-      this.#topics.run('putFlow', topic, [onChildFailure, uniqueId, ...words]),
-      this.#topics.remember(topics)
+      this.#topics.run('putFlow', topic, flowWords(this.#topics, jobs, ids, onChildFailure)),
+      registry.remember(topics)
     ])
     this.#results.noteTopic(Number(root), topic)
-    return Number(root)
+    return { id: Number(root), isNew: Number(root) === ids.at(-1) }
+  }
+
+  async cancel (id: number): Promise<Cancellation> {
+    const topic = await this.#results.topicOf(id)
+    if (topic === undefined) return 'unknown'
+    return String(await this.#topics.run('cancelJob', topic, [textOf(id)])) as Cancellation
+  }
+
+  async findId (topic: string, uniqueId: string): Promise<number | undefined> {
+    const id = await this.#topics.run('findId', topic, [uniqueId])
+    return id === null ? undefined : Number(id)
+  }
+
+  async setPaused (topic: string, isPaused: boolean): Promise<void> {
+    // The set only bounds the number of pauses. Both directions take the same steps, so that calls keep their order.
+    const key = `${this.#prefix}:paused`
+    const admitted = await this.#topics.request(client =>
+      isPaused ? client.eval(admittingPause, 1, [key], [topic]) : client.srem(key, topic)
+    )
+    if (isPaused && admitted === 0) throw tooManyPauses()
+    await this.#topics.run('setPaused', topic, [Number(isPaused)])
+  }
+
+  async isPaused (topic: string): Promise<boolean> {
+    return await this.#topics.request(client => client.exists(`${this.#topics.baseOf(topic)}paused`)) === 1
+  }
+
+  async failed (topic: string, count: number): Promise<SeenJob[]> {
+    return (await this.#see('seeFirst', topic, ['failed', count])).sort((a, b) => a.id - b.id)
+  }
+
+  async search (topic: string, search: JobSearch): Promise<SearchPage> {
+    const position = (search.cursor ?? '0').split(',')
+    const [next, rest, found] = await this.#topics.run('seeNext', topic, position) as [Buffer, Buffer[], unknown[][]]
+    const cursor = [next, ...rest].join()
+    return { jobs: found.map(words => seenJob(topic, words)).filter(matching(search)), ...cursor !== '0' && { cursor } }
   }
 
   async children (id: number): Promise<StoredChild[]> {
@@ -250,7 +313,8 @@ export class RedisStorage implements JobStorage {
   }
 
   async #claim (topic: string, count: number, token: string): Promise<StoredJob[]> {
-    return rows(await this.#topics.run('claim', topic, [count, token]), 8).map(row => stored(topic, row))
+    this.#topics.registry.renew(topic)
+    return (await this.#topics.run('claim', topic, [count, token]) as unknown[][]).map(words => storedJob(topic, words))
   }
 
   /** Returns how many of the next `count` jobs belong to each topic. */
@@ -259,52 +323,28 @@ export class RedisStorage implements JobStorage {
     count: number
   ): Promise<ReadonlyArray<readonly [topic: string, count: number]>> {
     const found = await Promise.all(topics.map(async topic => {
-      const words = await this.#topics.request(async client =>
-        await client.zrange(`${this.#topics.baseOf(topic)}ready`, 0, count - 1, 'WITHSCORES')
-      )
+      const words = await this.#topics.run('nextReady', topic, [count]) as Buffer[]
       return Array.from({ length: words.length / 2 }, (_, index) => ({
         topic,
-        id: words[2 * index]!,
+        id: Number(words[2 * index]),
         priority: Number(words[2 * index + 1])
       }))
     }))
-    const next = found.flat().sort((a, b) => a.priority - b.priority || (a.id < b.id ? -1 : 1)).slice(0, count)
+    const next = found.flat().sort((a, b) => a.priority - b.priority || a.id - b.id).slice(0, count)
     return [...Map.groupBy(next, job => job.topic)].map(([topic, jobs]) => [topic, jobs.length])
   }
 
-  async #see (topic: string, ids: readonly string[]): Promise<SeenJob[]> {
-    if (ids.length === 0) return []
-    return rows(await this.#topics.run('see', topic, ids), 12).map(row => {
-      const [state, remainingMs, lastError, parent] = row.slice(8).map(String) as [string, string, string, string]
-      return {
-        ...stored(topic, row),
-        ...seenState(state as JobState | 'blocked'),
-        remainingMs: Number(remainingMs),
-        ...lastError !== '' && { lastError },
-        ...parent !== '' && { parent: Number(parent) }
-      }
-    })
+  async #see (script: 'see' | 'seeFirst', topic: string, which: readonly Argument[]): Promise<SeenJob[]> {
+    return (await this.#topics.run(script, topic, which) as unknown[][]).map(words => seenJob(topic, words))
   }
 }
 
-function rows (response: unknown, width: number): unknown[][] {
-  const values = response as unknown[]
-  const found: unknown[][] = []
-  for (let start = 0; start < values.length; start += width) found.push(values.slice(start, start + width))
-  return found
-}
+const topicsOf = (jobs: readonly NewJob[]): string[] => [...new Set(jobs.map(({ topic }) => topic))]
 
-const stored = (
-  topic: string,
-  [id, priority, ttrMs, attempts, crashes, body, keepsResult, runKey]: readonly unknown[]
-): StoredJob => ({
-  id: Number(id),
-  topic,
-  body: body as Buffer,
-  priority: Number(priority),
-  ttrMs: Number(ttrMs),
-  attempts: Number(attempts),
-  crashes: Number(crashes),
-  ...keepsResult === 1 && { keepsResult: true },
-  ...runKey !== 0 && { schedule: tickOfRunKey(String(runKey)) }
-})
+/** In a cluster, each topic of a put succeeds or fails alone. A refusal would tell the caller that nothing was stored. */
+function failedPut (errors: readonly RingMQError[], storedTopics: readonly string[]): RingMQError {
+  const cause = errors.find(({ code }) => code === 'UNAVAILABLE') ?? errors[0]!
+  if (storedTopics.length === 0) return cause
+  const message = `the jobs of ${JSON.stringify(storedTopics)} were stored, but another topic failed: ${cause.message}`
+  return new RingMQError('UNAVAILABLE', message, { canRetry: cause.canRetry, cause })
+}

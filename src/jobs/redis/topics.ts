@@ -1,6 +1,7 @@
 /** The topics of a Redis storage: their keys, the scripts that run on them, and what they share. */
 import type { Commands, RedisConnection } from './connection.ts'
 import { keyNames } from './lua.ts'
+import { RedisRegistry } from './registry.ts'
 import type { scripts } from './scripts.ts'
 
 export type Argument = string | number | Buffer
@@ -8,8 +9,12 @@ export type ScriptName = keyof typeof scripts
 /** ioredis defines a method for each script, and a `…Buffer` variant that returns raw bytes. */
 type Scripts = Record<string, (keys: readonly string[], words: readonly Argument[]) => Promise<unknown>>
 
+/** The most topics in which one script looks for jobs, because it blocks Redis meanwhile. */
+const lookupTopicsMax = 100
+
 export class RedisTopics {
   readonly prefix: string
+  readonly registry: RedisRegistry
   readonly #connection: RedisConnection
   /** The keys of the last script, which the next one usually needs too. */
   #last = { base: '', keys: [] as readonly string[] }
@@ -17,6 +22,7 @@ export class RedisTopics {
   constructor (connection: RedisConnection, prefix: string) {
     this.#connection = connection
     this.prefix = prefix
+    this.registry = new RedisRegistry(connection, prefix)
   }
 
   /** The hash tag is never empty, and ends at the same place for all keys of a topic, whatever the topic's name is. */
@@ -43,41 +49,26 @@ export class RedisTopics {
     return this.#connection.run(client => (client as unknown as Scripts)[`${name}Buffer`]!(keys, words))
   }
 
-  /** Returns ids for new jobs. */
-  async newIds (count: number): Promise<number[]> {
-    const last = await this.request(client => client.incrby(`${this.prefix}:ids`, count))
-    const ids: number[] = []
-    for (let id = last - count + 1; id <= last; id++) ids.push(id)
-    return ids
+  /** Groups items so that one script can reach the topics of each group. */
+  groups<T> (items: readonly T[], topicOf: (item: T) => string): Array<readonly T[]> {
+    if (items.length === 0) return []
+    return this.#connection.isCluster ? [...Map.groupBy(items, topicOf).values()] : [items]
   }
 
-  /** Returns the topics that may have jobs or results. */
-  async list (): Promise<string[]> {
-    return await this.request(async client => await client.smembers(`${this.prefix}:topics`))
-  }
-
-  /** Adds topics to the list. Send it just after the script that gives them jobs, or a client could remove them. */
-  remember (topics: readonly string[]): Promise<unknown> {
-    return this.request(client => client.sadd(`${this.prefix}:topics`, ...topics))
-  }
-
-  /** Removes an empty topic from the list. Another client may put a job concurrently, so it checks again afterwards. */
-  async forget (topic: string): Promise<void> {
-    await this.request(async client => await client.srem(`${this.prefix}:topics`, topic))
-    if (await this.request(async client => await client.exists(`${this.baseOf(topic)}jobs`)) === 1) {
-      await this.remember([topic])
-    }
-  }
-
-  /** Returns the topic of a job or a result. It searches every topic, because there is no index of ids across them. */
-  async topicOf (id: number): Promise<string | undefined> {
-    const topics = await this.list()
-    const isThere = await Promise.all(
-      topics.map(async topic =>
-        await this.request(async client => await client.hexists(`${this.baseOf(topic)}jobs`, textOf(id)))
-      )
-    )
-    return topics[isThere.indexOf(1)]
+  /** Returns the topics of jobs or results. It searches every topic, because there is no index of ids across them. */
+  async locate (ids: readonly number[]): Promise<Map<number, string>> {
+    const found = new Map<number, string>()
+    const topics = await this.registry.list()
+    const texts = ids.map(textOf)
+    const size = this.#connection.isCluster ? 1 : lookupTopicsMax
+    await Promise.all(Array.from({ length: Math.ceil(topics.length / size) }, async (_, index) => {
+      const group = topics.slice(index * size, (index + 1) * size)
+      const words = [ids.length, ...texts, ...group.map(topic => this.baseOf(topic))]
+      for (const [job, topic] of await this.run('locate', group[0]!, words) as Array<[number, number]>) {
+        found.set(ids[job]!, group[topic]!)
+      }
+    }))
+    return found
   }
 }
 

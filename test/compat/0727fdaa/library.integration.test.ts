@@ -8,6 +8,8 @@ import { Archive } from '../kit/archive.ts'
 import {
   type LibraryHolds, type Load, loadingMySQL, loadingRedis, loadingSQLite, openAged, shiftScores
 } from '../kit/databases.ts'
+import { withoutRelease } from './release.ts'
+import { checkSharing } from './sharing.ts'
 import { checkDueWorkflows, checkLimits, checkWorkflows, type WorkflowIds } from './workflows.ts'
 
 t.setTimeout(600_000)
@@ -39,16 +41,23 @@ t.test('SQLite', async t => await check(t, 'sqlite', loadingSQLite(t, archive)))
 
 t.test('MySQL', { skip: withoutMySQL ?? false }, async t => {
   const add = (ms: number, ...columns: string[]): string => columns.map(name => `${name} = ${name} + ${ms}`).join()
-  await check(t, 'mysql', loadingMySQL(await MySQLServer.start(t), archive, shiftMs => `
+  const server = await MySQLServer.start(t)
+  await check(t, 'mysql', loadingMySQL(server, archive, shiftMs => `
     UPDATE ringmq_results SET ${add(shiftMs, 'kept_until_ms', 'expires_ms', 'released_ms')};
     UPDATE ringmq_schedules SET ${add(wholeHours(shiftMs), 'due_ms', 'since_ms')};`))
+  const leftovers = async (): Promise<number> => (await server.database.rows('SELECT 1 FROM shared_debounces')).length
+  await t.test('beside the release', { skip: withoutRelease }, t => checkSharing(t, 'MySQLStorage', server.url, leftovers))
 })
 
 t.test('Redis', { skip: withoutRedis ?? false }, async t => {
-  await check(t, 'redis', loadingRedis(await RedisServer.start(t), archive, (key, words, shiftMs) => {
+  const server = await RedisServer.start(t)
+  await check(t, 'redis', loadingRedis(server, archive, (key, words, shiftMs) => {
     if (/:(blocked|pinned|finished|aged)$/.test(key)) return shiftScores(words, shiftMs)
     if (/:(due|since)$/.test(key)) return shiftScores(words, wholeHours(shiftMs))
     const times = /(?<="(?:dueMs|sinceMs)":)\d+/g
     return words.map(word => word.replace(times, time => String(Number(time) + wholeHours(shiftMs))))
   }))
+  const keys = ['debounced', 'successors', 'expiring', 'stacks', 'stackBytes'].map(name => `shared:{topic:a}:${name}`)
+  const leftovers = async (): Promise<number> => Number((await server.call('EXISTS', ...keys)).slice(1))
+  await t.test('beside the release', { skip: withoutRelease }, t => checkSharing(t, 'RedisStorage', server.url, leftovers))
 })

@@ -84,6 +84,38 @@ export function sharedFeatures (t: Test, start: (t: Test) => Promise<SharedSubje
     t.equal(await subject.leftovers(), 0)
   })
 
+  t.test('programs debounce, cancel and complete at once: a job of each id runs alone, and the last put runs', async t => {
+    const subject = await start(t)
+    const storages = await Promise.all([0, 1, 2, 3].map(async () => await subject.connect() as FullStorage))
+    const names = ['x', 'y']
+    const put = async (storage: FullStorage, names: readonly string[]): Promise<number[]> =>
+      await storage.put(names.map(debounceId => newJob('a', { debounceId, body: Buffer.from(debounceId) })))
+    let overlaps = 0
+    await Promise.all(storages.map(async (storage, index) => {
+      for (let round = 0; round < 15; round++) {
+        const [id] = await put(storage, index % 2 === 0 ? names : names.toReversed())
+        const jobs = await take(storage, 'a', 2)
+        const running = await storage.first('a', 'reserved', 9)
+        overlaps += running.length - new Set(running.map(job => String(job.body))).size
+        if (round % 3 === 0) await storage.cancel(id!)
+        for (const job of jobs) await storage.finish(job, job.token, round % 2 === 0 ? kicked : resultOf(''))
+      }
+    }))
+    const last = await put(storages[0]!, names)
+    const jobs = await take(storages[0]!, 'a', 9)
+    for (const job of jobs) await end(storages[0]!, job, resultOf(''))
+    t.same([overlaps, jobs.map(({ id }) => id), await subject.leftovers()], [0, last, 0])
+  })
+
+  t.test('a search of large jobs takes several steps, and finds each', async t => {
+    const storage = await (await start(t)).connect() as FullStorage
+    const ids = await storage.put([1, 2, 3].map(() => newJob('a', { body: Buffer.alloc(2 ** 21, 'x') })))
+    const first = await storage.search('a', { text: 'X' })
+    const second = await storage.search('a', { text: 'X', cursor: first.cursor })
+    t.same([first.jobs.length, second.cursor], [2, undefined])
+    t.same(new Set([...first.jobs, ...second.jobs].map(({ id }) => id)), new Set(ids))
+  })
+
   t.test('workers complete and cancel flows at once: no parent is early, and nothing stays behind', async t => {
     const subject = await start(t)
     const storages = await Promise.all([1, 2, 3].map(async () => await subject.connect() as FullStorage))

@@ -1,0 +1,132 @@
+/**
+ * Debounces jobs in MySQL. Each debounce id in use has a row that names its job, and the blocked successor if that job
+ * is reserved. Every change first locks these rows in the order of their keys, then jobs, and then results.
+ *
+ * | events | why one job runs at a time, and the last put runs |
+ * |---|---|
+ * | two puts, or a put and a completion or cancellation, overlap | they take turns at the row |
+ * | a claim overlaps a put | the put locks the job before it reads the state, and claims skip locked jobs |
+ * | a reservation expires | the sweep settles the row in the same transaction |
+ * | a put loses its connection, and restarts after a newer put | the row says when its last put began |
+ * | an older version completes, buries or releases the job | the row is checked against its jobs, also by sweeps |
+ */
+import { createHash } from 'node:crypto'
+import { systemClock } from '../../base/clock.ts'
+import { idsOf, type Session, type Value } from './connection.ts'
+import type { MySQLDatabase } from './database.ts'
+import { unblockStatement } from './moves.ts'
+import type { MySQLResults } from './results.ts'
+import { type MySQLTables, now } from './tables.ts'
+import { type NewJob, sweepJobsMax } from '../storage.ts'
+
+/** Jobs that a transaction has just inserted as blocked. */
+interface DebouncedPut {
+  readonly jobs: ReadonlyArray<{ readonly id: number, readonly key: Buffer }>
+  /** When the put began by the monotonic clock, if the transaction has restarted since. */
+  readonly startMs: number | undefined
+}
+
+/** One column identifies a debounce id, because MariaDB may scan a table for a list of pairs. */
+export const debounceKeyOf = ({ topic, debounceId }: NewJob): Buffer | undefined =>
+  debounceId === undefined ? undefined : createHash('sha256').update(JSON.stringify([topic, debounceId])).digest()
+
+export class MySQLDebounces {
+  /** A query for the keys whose successor waits for a job that is no longer reserved. */
+  readonly stuck: string
+  readonly #database: MySQLDatabase
+  readonly #tables: MySQLTables
+  readonly #results: MySQLResults
+  /** The last key that {@link tidy} has checked. */
+  #tidied: Buffer = Buffer.alloc(0)
+
+  constructor (database: MySQLDatabase, tables: MySQLTables, results: MySQLResults) {
+    this.#database = database
+    this.#tables = tables
+    this.#results = results
+    this.stuck = `SELECT name FROM ${tables.debounces} FORCE INDEX (by_successor)
+      LEFT JOIN ${tables.jobs} AS job ON job.id = job_id WHERE successor_id > 0 AND NOT (state <=> 'reserved')`
+  }
+
+  /** Creates the rows that are missing, because only a row can be locked. {@link settle} must follow. */
+  async lock (session: Session, keys: readonly Buffer[]): Promise<void> {
+    if (keys.length === 0) return
+    await session.run(`INSERT INTO ${this.#tables.debounces} (name) VALUES ? ON DUPLICATE KEY UPDATE job_id = job_id`, [
+      keys.toSorted(Buffer.compare).map(key => [key])
+    ])
+  }
+
+  /** Leaves each debounce id with at most its reserved job and its newest waiting job, and cancels the others. */
+  async settle (session: Session, keys: readonly Buffer[], put?: DebouncedPut): Promise<void> {
+    if (keys.length === 0) return
+    const { debounces, jobs } = this.#tables
+    // The age errs on the low side, so that a put never gives way to one that had ended before it began.
+    const ageMs = put?.startMs === undefined ? 0 : Math.floor(systemClock.monotonicMs() - put.startMs)
+    const rows = await session.rows(`SELECT *, ${now} AS now_ms FROM ${debounces} WHERE name IN (?)`, [keys])
+    const holders = await session.rows(
+      `SELECT id, state FROM ${jobs} FORCE INDEX (PRIMARY) WHERE id IN (?) AND state <> 'buried' FOR UPDATE`,
+      [rows.flatMap(row => [Number(row['job_id']), Number(row['successor_id'])])]
+    )
+    const live = new Set(idsOf(holders))
+    const reserved = new Set(idsOf(holders.filter(({ state }) => state === 'reserved')))
+    const added = Map.groupBy(put?.jobs ?? [], ({ key }) => key.toString('hex'))
+    const [cancelled, unblocked, used, unused]: [number[], number[], Value[], Buffer[]] = [[], [], [], []]
+    for (const row of rows) {
+      const [key, nowMs, lastPutMs] = [row['name'] as Buffer, Number(row['now_ms']), Number(row['put_ms'])]
+      const putMs = nowMs - ageMs
+      const newIds = added.get(key.toString('hex'))?.map(({ id }) => id) ?? []
+      if (putMs < lastPutMs && lastPutMs <= nowMs) { for (const id of newIds.splice(0)) cancelled.push(id) }
+      const line = [Number(row['job_id']), Number(row['successor_id'])].filter(id => live.has(id)).concat(newIds)
+      const running = reserved.has(line[0]!) ? line.shift() : undefined
+      const waiting = line.pop()
+      for (const id of line) cancelled.push(id)
+      if (running === undefined && waiting !== undefined) unblocked.push(waiting)
+      const [first, successor = 0] = [running, waiting].filter(id => id !== undefined)
+      if (first === undefined) unused.push(key)
+      else used.push([key, first, successor, newIds.length > 0 ? putMs : lastPutMs])
+    }
+    if (unblocked.length > 0) await session.run(...unblockStatement(this.#tables, unblocked))
+    if (used.length > 0) {
+      await session.run(
+        `INSERT INTO ${debounces} VALUES ? ON DUPLICATE KEY UPDATE
+          job_id = VALUES(job_id), successor_id = VALUES(successor_id), put_ms = VALUES(put_ms)`,
+        [used]
+      )
+    }
+    if (unused.length > 0) {
+      await session.run(`DELETE ${debounces} FROM ${debounces} FORCE INDEX (PRIMARY) WHERE name IN (?)`, [unused])
+    }
+    if (cancelled.length > 0) await this.#results.store(session, cancelled, { state: 'cancelled' })
+  }
+
+  /** Runs a transaction that may change the jobs with these keys. */
+  async change (keys: readonly Buffer[], work?: (session: Session) => Promise<unknown>): Promise<void> {
+    if (keys.length === 0) return
+    await this.#database.transact(async session => {
+      await this.lock(session, keys)
+      await work?.(session)
+      await this.settle(session, keys)
+    })
+  }
+
+  /** Unblocks the successors that older versions have left. @returns whether any successors are still blocked */
+  async repair (): Promise<boolean> {
+    const rows = await this.#database.rows(`${this.stuck} LIMIT ${sweepJobsMax}`)
+    await this.change(rows.map(row => row['name'] as Buffer))
+    const sql = `SELECT 1 FROM ${this.#tables.debounces} WHERE successor_id > 0 LIMIT 1`
+    return (await this.#database.rows(sql)).length > 0
+  }
+
+  /** Checks the next rows, and removes those whose jobs older versions have ended. @returns whether it found any */
+  async tidy (): Promise<boolean> {
+    const { debounces, jobs } = this.#tables
+    const rows = await this.#database.rows(
+      `SELECT name, state FROM ${debounces} LEFT JOIN ${jobs} ON id = job_id
+      WHERE name > ? ORDER BY name LIMIT ${sweepJobsMax}`,
+      [this.#tidied]
+    )
+    this.#tidied = rows[sweepJobsMax - 1]?.['name'] as Buffer | undefined ?? Buffer.alloc(0)
+    const unused = rows.filter(({ state }) => state === null || state === 'buried')
+    await this.change(unused.map(row => row['name'] as Buffer))
+    return unused.length > 0
+  }
+}

@@ -1,0 +1,38 @@
+/** The paused topics of MySQL. Claims read them within their own statements, which costs no round trip. */
+import { jobBounds } from '../../base/domain/job-bounds.ts'
+import { tooManyPauses } from '../bounds.ts'
+import type { MySQLDatabase } from './database.ts'
+import type { MySQLTables } from './tables.ts'
+
+export class MySQLPauses {
+  readonly #database: MySQLDatabase
+  readonly #tables: MySQLTables
+
+  constructor (database: MySQLDatabase, tables: MySQLTables) {
+    this.#database = database
+    this.#tables = tables
+  }
+
+  /** Returns the condition that a topic is not paused. It is constant, so the server reads no job of a paused topic. */
+  isRunning (topic: Buffer): string {
+    const { hasControl, pauses } = this.#tables
+    return hasControl ? `(SELECT COUNT(*) FROM ${pauses} WHERE name = X'${topic.toString('hex')}') = 0` : 'TRUE'
+  }
+
+  async has (topic: string): Promise<boolean> {
+    await this.#tables.addControl()
+    const sql = `SELECT 1 FROM ${this.#tables.pauses} WHERE name = ?`
+    return (await this.#database.rows(sql, [Buffer.from(topic)])).length > 0
+  }
+
+  async set (topic: string, isPaused: boolean): Promise<void> {
+    if (await this.has(topic) === isPaused) return
+    const { pauses } = this.#tables
+    if (isPaused) {
+      const [row] = await this.#database.rows(`SELECT COUNT(*) AS topics FROM ${pauses}`)
+      if (Number(row!['topics']) >= jobBounds.pausedTubesMax) throw tooManyPauses()
+    }
+    const sql = isPaused ? `REPLACE INTO ${pauses} VALUES (?)` : `DELETE FROM ${pauses} WHERE name = ?`
+    await this.#database.run(sql, [Buffer.from(topic)])
+  }
+}

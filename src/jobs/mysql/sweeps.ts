@@ -1,0 +1,188 @@
+/** Does what has come due in MySQL. While nothing has, a sweep takes one query. */
+import { idsOf, type Session } from './connection.ts'
+import type { MySQLDatabase } from './database.ts'
+import type { MySQLDebounces } from './debounces.ts'
+import type { MySQLFlows } from './flows.ts'
+import type { MySQLResults } from './results.ts'
+import type { MySQLSchedules } from './schedules.ts'
+import { type MySQLTables, now } from './tables.ts'
+import { expiredText, sweepJobsMax } from '../storage.ts'
+
+const isTimed = "state IN ('delayed', 'reserved')"
+const isDue = `${isTimed} AND sort_key <= ${now}`
+const isFailureExpired = `state = 'buried' AND sort_key BETWEEN 1 AND ${now}`
+/** Each buried job that expires takes a transaction, during which the program's other calls wait. */
+const expiredFailuresMax = 50
+const tidyPauseMs = 10_000
+/** A clock that is set back by less than this is not detected, so jobs may be late by up to this much. */
+const clockStepMs = 10_000
+const clampJobsMax = 10_000
+const expiredHex = `X'${Buffer.from(expiredText).toString('hex')}'`
+
+/** The database's clock, the clock that it last recorded, and the first deadline of each kind, or Infinity. */
+interface Times {
+  readonly now: number
+  readonly clock: number
+  readonly next: number
+  readonly nextTick: number
+  readonly nextExpiry: number
+  readonly nextFailure: number
+  /** Whether a debounced job waits for one that is no longer reserved. */
+  readonly isStuck: boolean
+}
+
+interface Parts {
+  readonly results: MySQLResults
+  readonly flows: MySQLFlows
+  readonly debounces: MySQLDebounces
+  readonly schedules: MySQLSchedules
+}
+
+export class MySQLSweeps {
+  readonly #database: MySQLDatabase
+  readonly #tables: MySQLTables
+  readonly #parts: Parts
+  /** When `tidy` last found nothing to repair, and the last job that it has checked. */
+  #tidiedMs = 0
+  #tidiedId = 0
+
+  constructor (database: MySQLDatabase, tables: MySQLTables, parts: Parts) {
+    this.#database = database
+    this.#tables = tables
+    this.#parts = parts
+  }
+
+  /** As `JobStorage.sweep`. */
+  async sweep (topics: readonly Buffer[]): Promise<number> {
+    const { results, debounces, schedules } = this.#parts
+    let times = await this.#times(topics)
+    if (Math.abs(times.now - times.clock) > clockStepMs) {
+      await this.#setClock(times)
+      times = await this.#times(topics)
+    }
+    if (Math.abs(times.now - this.#tidiedMs) > tidyPauseMs && !await this.#tidy()) this.#tidiedMs = times.now
+    if (times.nextExpiry <= times.now) await results.removeExpired()
+    const waitMs = Math.min(times.next, times.nextTick, times.nextFailure) - times.now
+    if (times.isStuck) await debounces.repair()
+    else if (waitMs > 0) return waitMs
+    if (times.next <= times.now) await this.#makeReady(topics)
+    if (times.nextFailure <= times.now) await this.#cancelFailures(topics)
+    const tickPauseMs = times.nextTick <= times.now ? await schedules.tick(topics) : 0
+    times = await this.#times(topics)
+    const nextTick = Math.max(times.nextTick, times.now + tickPauseMs)
+    return Math.max(0, Math.min(times.next, times.nextFailure, nextTick) - times.now)
+  }
+
+  async #times (topics: readonly Buffer[]): Promise<Times> {
+    const { results, debounces, schedules } = this.#parts
+    const { isUpgraded, hasControl, jobs, about } = this.#tables
+    const firstOf = (condition: string): string => `(SELECT MIN(first_ms) FROM (
+      SELECT MIN(sort_key) AS first_ms FROM ${jobs} WHERE topic IN (?) AND ${condition} GROUP BY topic, state
+    ) AS firsts)`
+    const sql = `SELECT ${now} AS now_ms, clock_ms, version, ${firstOf(isTimed)} AS next_ms,
+      ${firstOf("state = 'buried' AND sort_key > 0")} AS failure_ms
+      ${isUpgraded ? `, ${schedules.nextTick} AS tick_ms, ${results.nextExpiry} AS expiry_ms` : ''}
+      ${isUpgraded && hasControl ? `, EXISTS (${debounces.stuck}) AS is_stuck` : ''} FROM ${about}`
+    const [row] = await this.#database.rows(sql, sql.match(/\?/g)!.map(() => topics))
+    this.#tables.noteVersion(row!['version'])
+    if (this.#tables.isUpgraded !== isUpgraded) return await this.#times(topics)
+    const timeOf = (column: string): number => Number(row![column] ?? Infinity)
+    return {
+      now: timeOf('now_ms'),
+      clock: timeOf('clock_ms'),
+      next: timeOf('next_ms'),
+      nextTick: timeOf('tick_ms'),
+      nextExpiry: timeOf('expiry_ms'),
+      nextFailure: timeOf('failure_ms'),
+      isStuck: Number(row!['is_stuck']) === 1
+    }
+  }
+
+  /**
+   * Records the clock. If it was set back, deadlines are first clamped so that no job waits longer than its delay or
+   * TTR from now. Several programs may do this at once.
+   */
+  async #setClock (times: Times): Promise<void> {
+    if (times.now < times.clock) {
+      const clamp = async (): Promise<number> =>
+        (await this.#database.run(`
+        UPDATE ${this.#tables.jobs} SET sort_key = ${now} + wait_ms
+        WHERE ${isTimed} AND sort_key > ${now} + wait_ms LIMIT ${clampJobsMax}
+      `)).affectedRows
+      while (await clamp() === clampJobsMax);
+    }
+    await this.#database.run(`UPDATE ${this.#tables.about} SET clock_ms = ${now}`)
+  }
+
+  async #makeReady (topics: readonly Buffer[]): Promise<void> {
+    const tables = this.#tables
+    const isOrphan = tables.has('kind') ? "kind <=> 'orphan'" : 'FALSE'
+    const key = tables.hasControl ? 'debounce_key' : 'NULL'
+    // These jobs need the lock of their flow or their debounce id, which must be taken before that of any job.
+    const needsLock = `(${isOrphan} OR (state = 'reserved' AND ${key} IS NOT NULL))`
+    const leftOut = await this.#database.transact(async session => {
+      const ids = idsOf(
+        await session.rows(
+          `SELECT id FROM ${tables.jobs} FORCE INDEX (in_order) WHERE topic IN (?) AND ${isDue}
+        LIMIT ${sweepJobsMax} FOR UPDATE SKIP LOCKED`,
+          [topics]
+        )
+      )
+      if (ids.length === 0 || await this.#moveDue(session, ids, `NOT ${needsLock}`) === ids.length) return []
+      return await session.rows(`SELECT id, ${key} AS name FROM ${tables.jobs} WHERE id IN (?) AND ${needsLock}`, [ids])
+    })
+    const debounced = leftOut.filter(({ name }) => name !== null)
+    await this.#parts.debounces.change(
+      debounced.map(({ name }) => name as Buffer),
+      async session => await this.#moveDue(session, idsOf(debounced), 'TRUE')
+    )
+    for (const id of idsOf(leftOut.filter(({ name }) => name === null))) await this.#parts.flows.cancel(id, isDue)
+  }
+
+  /** @returns how many of the jobs it has made ready */
+  async #moveDue (session: Session, ids: readonly number[], condition: string): Promise<number> {
+    const tables = this.#tables
+    const onExpiry = (column: string, value: string): string =>
+      `${column} = IF(state = 'reserved', ${value}, ${column})`
+    const sql = `UPDATE ${tables.jobs} FORCE INDEX (PRIMARY) SET
+      ${tables.set('crashes', onExpiry('crashes', 'crashes + 1'))}
+      ${tables.set('kind', `progress = NULL, ${onExpiry('last_error', expiredHex)}`)}
+      ${tables.set('stack', `${onExpiry('stack', 'NULL')}, ${onExpiry('stack_bytes', 'NULL')}`)}
+      state = 'ready', sort_key = priority, token = NULL WHERE id IN (?) AND ${isDue} AND ${condition}`
+    return (await session.run(sql, [ids])).affectedRows
+  }
+
+  async #cancelFailures (topics: readonly Buffer[]): Promise<void> {
+    const rows = await this.#database.rows(
+      `SELECT id FROM ${this.#tables.jobs} WHERE topic IN (?) AND ${isFailureExpired} LIMIT ${expiredFailuresMax}`,
+      [topics]
+    )
+    for (const id of idsOf(rows)) await this.#parts.flows.cancel(id, isFailureExpired)
+  }
+
+  /**
+   * Checks the next rows of any topic for what older versions leave: debounce ids without jobs, and buried jobs whose
+   * period of `keepFailed` has not begun.
+   *
+   * @returns whether it has repaired anything
+   */
+  async #tidy (): Promise<boolean> {
+    if (!await this.#tables.checkControl()) return false
+    const { jobs, isUpgraded } = this.#tables
+    const lacksExpiry = "state = 'buried' AND sort_key = 0 AND keep_failed_ms > 0"
+    const rows = await this.#database.rows(
+      `SELECT id, ${lacksExpiry} AS lacks FROM ${jobs} WHERE id > ? ORDER BY id LIMIT ${sweepJobsMax}`,
+      [this.#tidiedId]
+    )
+    this.#tidiedId = idsOf(rows)[sweepJobsMax - 1] ?? 0
+    const ids = idsOf(rows.filter(({ lacks }) => Number(lacks) === 1))
+    if (ids.length > 0) {
+      await this.#database.run(
+        `UPDATE ${jobs} FORCE INDEX (PRIMARY) SET sort_key = ${now} + keep_failed_ms
+        WHERE id IN (?) AND ${lacksExpiry}`,
+        [ids]
+      )
+    }
+    return (isUpgraded && await this.#parts.debounces.tidy()) || ids.length > 0
+  }
+}

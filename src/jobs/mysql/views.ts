@@ -1,0 +1,112 @@
+/** Reads jobs in MySQL without reserving them. */
+import { searchBounds } from '../../base/domain/job-search.ts'
+import { tickOfRunKey } from '../../base/timing/timing.ts'
+import { idsOf, type Row, type Value } from './connection.ts'
+import type { MySQLDatabase } from './database.ts'
+import { stackOf } from './stacks.ts'
+import { type MySQLTables, now } from './tables.ts'
+import { matching } from '../search-step.ts'
+import type { JobSearch, SearchPage } from '../storage-control.ts'
+import { type JobState, type SeenJob, seenState, type StoredJob } from '../storage.ts'
+
+/** The server reads a body to measure it, so a search measures few at a time. */
+const measuredJobsMax = 50
+
+export class MySQLViews {
+  readonly #database: MySQLDatabase
+  readonly #tables: MySQLTables
+
+  constructor (database: MySQLDatabase, tables: MySQLTables) {
+    this.#database = database
+    this.#tables = tables
+  }
+
+  async byIds (ids: readonly number[]): Promise<SeenJob[]> {
+    return ids.length === 0 ? [] : await this.#see('WHERE id IN (?)', [ids])
+  }
+
+  /** Returns the jobs whose ids a query finds, by id. They are sorted here: MySQL would need memory for the bodies. */
+  async byQuery (query: string, values: readonly Value[]): Promise<SeenJob[]> {
+    return (await this.#see(`JOIN (${query}) AS chosen USING (id)`, values)).sort((a, b) => a.id - b.id)
+  }
+
+  async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
+    const inState = `FORCE INDEX (in_order) WHERE topic = ? AND state = '${state}'`
+    const values = [Buffer.from(topic), count]
+    if (state !== 'buried') return await this.#see(`${inState} ORDER BY sort_key, id LIMIT ?`, values)
+    // Only the buried jobs that expire need sorting.
+    const heads = ['= 0', '> 0'].map(key =>
+      `(SELECT id FROM ${this.#tables.jobs} ${inState} AND sort_key ${key} ORDER BY id LIMIT ?)`
+    )
+    return await this.byQuery(`${heads.join(' UNION ALL ')} ORDER BY id LIMIT ?`, [...values, ...values, count])
+  }
+
+  /** The cursor is an id, because a job keeps that in every state. */
+  async search (topic: string, search: JobSearch): Promise<SearchPage> {
+    const { state, cursor = 0 } = search
+    const inState = state === undefined ? '' : `AND state IN ('${state}'${state === 'delayed' ? ", 'blocked'" : ''})`
+    const candidates = idsOf(
+      await this.#database.rows(
+        `SELECT id FROM ${this.#tables.jobs} WHERE topic = ? ${inState} AND id > ? ORDER BY id LIMIT ?`,
+        [Buffer.from(topic), Number(cursor), searchBounds.stepJobsMax]
+      )
+    )
+    const ids = await this.#withinStep(candidates)
+    const hasMore = ids.length < candidates.length || ids.length === searchBounds.stepJobsMax
+    return { jobs: (await this.byIds(ids)).filter(matching(search)), ...hasMore && { cursor: String(ids.at(-1)) } }
+  }
+
+  /** Returns the first ids, until their bodies fill a step of a search. */
+  async #withinStep (ids: readonly number[]): Promise<readonly number[]> {
+    let bytes = 0
+    for (let start = 0; start < ids.length; start += measuredJobsMax) {
+      const sql = `SELECT id, LENGTH(body) AS bytes FROM ${this.#tables.jobs} WHERE id IN (?) ORDER BY id`
+      for (const row of await this.#database.rows(sql, [ids.slice(start, start + measuredJobsMax)])) {
+        bytes += Number(row['bytes'])
+        if (bytes >= searchBounds.stepBytesMax) return ids.filter(id => id <= Number(row['id']))
+      }
+    }
+    return ids
+  }
+
+  async #see (choice: string, values: readonly Value[]): Promise<SeenJob[]> {
+    const { jobs, flows } = this.#tables
+    const read = async (parent: string): Promise<Row[]> =>
+      await this.#database.rows(`SELECT *, ${now} AS now_ms, ${parent} AS parent FROM ${jobs} AS job ${choice}`, values)
+    const rows = await read('NULL')
+    // Children are read again with their parents, because their flow may have ended meanwhile.
+    return (rows.some(isChild) ? await read(`(SELECT parent_id FROM ${flows} WHERE id = job.id)`) : rows).map(seenJob)
+  }
+}
+
+const isChild = ({ kind }: Row): boolean => kind === 'child' || kind === 'orphan'
+
+export function storedJob (row: Row): StoredJob {
+  const [body, rest] = [row['body'] as Buffer, row['body_rest'] as Buffer | null]
+  return {
+    id: Number(row['id']),
+    topic: String(row['topic']),
+    body: rest === null ? body : Buffer.concat([body, rest]),
+    priority: Number(row['priority']),
+    ttrMs: Number(row['ttr_ms']),
+    attempts: Number(row['attempts']),
+    crashes: row['crashes'] === undefined ? undefined : Math.min(Number(row['crashes']), Number(row['attempts'])),
+    ...(isChild(row) || Number(row['keep_ms']) > 0) && { keepsResult: true },
+    ...Number(row['is_run']) === 1 && { schedule: tickOfRunKey(String(row['unique_id'])) },
+    ...Buffer.isBuffer(row['trace']) && { trace: String(row['trace']) }
+  }
+}
+
+function seenJob (row: Row): SeenJob {
+  const state = row['state'] as JobState | 'blocked'
+  const waitsForTime = state === 'delayed' || state === 'reserved'
+  const stack = stackOf(row)
+  return {
+    ...storedJob(row),
+    ...seenState(state),
+    remainingMs: waitsForTime ? Math.max(0, Number(row['sort_key']) - Number(row['now_ms'])) : 0,
+    ...Buffer.isBuffer(row['last_error']) && { lastError: String(row['last_error']) },
+    ...stack !== undefined && { stack },
+    ...row['parent'] !== null && { parent: Number(row['parent']) }
+  }
+}

@@ -1,0 +1,150 @@
+/**
+ * The Lua for cancelling, debouncing and pausing in Redis. With stack traces and `keepFailed`, they add these keys to a
+ * topic:
+ *
+ * ```
+ *   :debounced              hash from a debounce id to its delayed, ready or reserved job
+ *   :successors             hash from a debounce id to the blocked job that waits for the reserved one
+ *   :expiring               sorted set of the buried jobs with `keepFailed`, by the end of that period
+ *   :stacks, :stackBytes    hash of stack traces by id, and their total size
+ *   :paused                 exists while the topic is paused
+ * ```
+ *
+ * Older versions change jobs without these keys, so every entry is checked against its job before it is used:
+ *
+ * | an older program | this version |
+ * |---|---|
+ * | completes, buries or releases a job that has a successor | settles the debounce id in a sweep, a put or `tidy` |
+ * | deletes a job | removes its entries in `tidy` |
+ * | stores another error | hides the stack trace, because `stackOf` differs from the error |
+ * | buries a job, or kicks it and buries it again | starts the period in `tidy`, because the job's `wait` is 0 |
+ */
+import { jobBounds } from '../../base/domain/job-bounds.ts'
+import { resultsMax } from '../bounds.ts'
+import { finishing } from './flows.ts'
+import { removing, script } from './lua.ts'
+
+/** How many entries of a key one script checks. As Redis does for expired keys, it takes a random sample. */
+const sampleSize = 50
+
+/** The functions that cancel and debounce jobs. They need `removing` and `finishing`. */
+export const controlling = `
+local function cancel (at, id, job)
+  if job.keep then finish(at, id, job, 'cancelled', '', true) else remove(at, id, job) end
+end
+
+-- Returns the id and the job that this hash has for a debounce id, unless the job has lost the debounce id.
+local function debouncedIn (at, key, name)
+  local id = redis.call('HGET', key, name)
+  local job = id and load(at, id)
+  if job and not job.outcome and job.state ~= 'buried' then return id, job end
+  if id then redis.call('HDEL', key, name) end
+end
+
+-- Lets the successor take the place of its predecessor, unless that is reserved.
+local function settle (at, name)
+  local id, job = debouncedIn(at, at.debounced, name)
+  local successorId, successor = debouncedIn(at, at.successors, name)
+  if not successor or (job and job.state == 'reserved') then return end
+  if job then cancel(at, id, job) end
+  redis.call('HDEL', at.successors, name)
+  redis.call('HSET', at.debounced, name, successorId)
+  unblock(at, successorId, successor)
+end
+
+local function settleSome (key)
+  for _, name in ipairs(redis.call('HRANDFIELD', key, ${sampleSize})) do settle(own, name) end
+end
+
+-- Takes a new job, which is blocked. A request may arrive late, so the ids say which put is the newest.
+local function debounce (at, id, job)
+  local successorId, successor = debouncedIn(at, at.successors, job.debounce)
+  local newestId = successorId or debouncedIn(at, at.debounced, job.debounce)
+  if newestId and tonumber(newestId) > tonumber(id) then return cancel(at, id, job) end
+  if successor then cancel(at, successorId, successor) end
+  redis.call('HSET', at.successors, job.debounce, id)
+  settle(at, job.debounce)
+end
+
+local function isExpiring (job)
+  return job and job.state == 'buried' and job.wait > 0
+end
+`
+
+/** Takes the set of paused topics as its key, and a topic. Returns 0 if there are too many. */
+export const admittingPause = `#!lua flags=allow-oom
+local isFull = redis.call('SCARD', KEYS[1]) >= ${jobBounds.pausedTubesMax}
+if not isFull then redis.call('SADD', KEYS[1], ARGV[1]) end
+return redis.call('SISMEMBER', KEYS[1], ARGV[1])`
+
+const changing = (lua: string): string => script('allow-oom', removing, finishing, controlling, lua)
+
+export const controlScripts = {
+  /** Takes an id. Returns what the cancellation has found. */
+  cancelJob: changing(`
+local id, job = ARGV[1], load(keys, ARGV[1])
+if isGone(own, id, job) then return 'unknown' end
+if job.outcome then return 'finished' end
+cancel(own, id, job)
+if job.debounce then settle(own, job.debounce) end
+return 'cancelled'
+`),
+
+  /** Takes 1 to pause the topic, or 0 to resume it. */
+  setPaused: script(
+    'allow-oom',
+    "if ARGV[1] == '1' then redis.call('SET', base .. 'paused', 1) else redis.call('DEL', base .. 'paused') end"
+  ),
+
+  /** Returns 1 if successors are still blocked. */
+  settleSuccessors: changing(`
+settleSome(own.successors)
+return redis.call('EXISTS', own.successors)
+`),
+
+  /**
+   * Takes the budgets for results and for stack traces, in bytes. It removes what exceeds them, and repairs what older
+   * versions have left. Returns the count and the bytes of the results, the bytes of the stack traces, 1 if the topic
+   * has jobs or results, and 1 if there may be more to do.
+   */
+  tidy: changing(`
+local _, hasMore = trim(${resultsMax}, tonumber(ARGV[1]))
+if redis.call('EXISTS', keys.jobs) == 0 then
+  redis.call('UNLINK', own.debounced, own.successors, own.expiring, own.stacks, own.stackBytes)
+  return { 0, 0, 0, 0, 0 }
+end
+
+for _, key in ipairs({ own.successors, own.debounced }) do
+  local before = redis.call('HLEN', key)
+  settleSome(key)
+  hasMore = hasMore or redis.call('HLEN', key) < before
+end
+
+local function stackBytes () return tonumber(redis.call('GET', own.stackBytes) or 0) end
+for _, id in ipairs(redis.call('HRANDFIELD', own.stacks, ${sampleSize})) do
+  local job = load(keys, id)
+  if not job or job.outcome or job.stackOf ~= job.error or stackBytes() > tonumber(ARGV[2]) then
+    removeStack(base, id)
+    hasMore = true
+  end
+end
+
+for _, id in ipairs(redis.call('ZRANDMEMBER', own.expiring, ${sampleSize})) do
+  if not isExpiring(load(keys, id)) then
+    redis.call('ZREM', own.expiring, id)
+    hasMore = true
+  end
+end
+for _, id in ipairs(redis.call('ZRANDMEMBER', keys.buried, ${sampleSize})) do
+  local job = load(keys, id)
+  if job.keepFailed and not isExpiring(job) then
+    redis.call('ZADD', own.expiring, now + job.keepFailed, id)
+    move(keys, id, job, 'buried', job.keepFailed)
+    hasMore = true
+  end
+end
+
+local count, bytes = totals(own)
+return { count, bytes, stackBytes(), 1, hasMore and 1 or 0 }
+`)
+} as const

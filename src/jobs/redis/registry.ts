@@ -1,0 +1,119 @@
+/**
+ * Records which topics may have jobs, so that a job can be found by its id. In a cluster, no script can change a topic
+ * and this registry together. A put therefore takes a *lease* on its topics before it stores anything, and a topic
+ * leaves the registry only if it is empty and its lease has expired.
+ *
+ * ```
+ *   PREFIX:leases    sorted set of topics by the end of their lease
+ *   PREFIX:topics    set of topics; the only one that older versions read and write
+ * ```
+ *
+ * | events | why no job looks absent |
+ * |---|---|
+ * | a program finds a topic empty, another puts a job, the first removes the topic | the put has renewed the lease |
+ * | a put fills the memory, or its program dies | the topic was registered first |
+ * | an older program removes a topic from the set after a put | readers also take the leases |
+ * | an older program puts while this one removes the topic | the lease stays until a second check after the removal |
+ * | an older program has lost a topic of its own | claims, sweeps and counts register their topics |
+ */
+import { systemClock } from '../../base/clock.ts'
+import type { RedisConnection } from './connection.ts'
+
+/** Far longer than a put takes from its first request to its second. */
+const leaseMs = 60_000
+const renewalMs = 10_000
+
+/** Plain commands that add to a key would fail in a full Redis, whose workers must go on. */
+const header = `#!lua flags=allow-oom
+local now = redis.call('TIME')[1] * 1000
+`
+/** Takes a number of ids, and topics. It draws the ids only if it is given their counter as a second key. */
+const leasing = `${header}
+for i = 2, #ARGV do redis.call('ZADD', KEYS[1], now + ${leaseMs}, ARGV[i]) end
+return KEYS[2] and redis.call('INCRBY', KEYS[2], ARGV[1])`
+const listing = `#!lua flags=allow-oom
+for _, topic in ipairs(ARGV) do redis.call('SADD', KEYS[1], topic) end`
+const findingExpired = `${header} return redis.call('ZRANGEBYSCORE', KEYS[1], '-inf', now)`
+const endingLease = `${header}
+if tonumber(redis.call('ZSCORE', KEYS[1], ARGV[1]) or 0) <= now then redis.call('ZREM', KEYS[1], ARGV[1]) end`
+
+export class RedisRegistry {
+  readonly #connection: RedisConnection
+  readonly #leases: string
+  readonly #set: string
+  readonly #ids: string
+  readonly #renewed = new Set<string>()
+  #renewedSinceMs = 0
+
+  constructor (connection: RedisConnection, prefix: string) {
+    this.#connection = connection
+    this.#leases = `${prefix}:leases`
+    this.#set = `${prefix}:topics`
+    this.#ids = `${prefix}:ids`
+  }
+
+  /** Returns ids for new jobs of these topics, and registers the topics in the same round trip. */
+  async newIds (count: number, topics: readonly string[]): Promise<number[]> {
+    const [last] = this.#connection.isCluster
+      ? await Promise.all([this.#connection.run(client => client.incrby(this.#ids, count)), this.#lease(topics)])
+      : [await this.#run(leasing, [this.#leases, this.#ids], [count, ...topics]) as number]
+    const ids: number[] = []
+    for (let id = last - count + 1; id <= last; id++) ids.push(id)
+    return ids
+  }
+
+  /**
+   * Shows topics to older programs. Send it just after the script that gives them jobs, or those could remove them. It
+   * never fails, because the jobs are stored by then, and {@link prune} makes up for it.
+   */
+  remember (topics: readonly string[]): Promise<unknown> {
+    return this.#run(listing, [this.#set], topics).catch(() => {})
+  }
+
+  /** Registers a topic that is in use, in the background and only now and then. */
+  renew (topic: string): void {
+    const nowMs = systemClock.monotonicMs()
+    if (nowMs > this.#renewedSinceMs + renewalMs) {
+      this.#renewed.clear()
+      this.#renewedSinceMs = nowMs
+    }
+    if (this.#renewed.has(topic)) return
+    this.#renewed.add(topic)
+    this.#register(topic).catch(() => this.#renewed.delete(topic))
+  }
+
+  /** Returns the topics that may have jobs or results. */
+  async list (): Promise<string[]> {
+    return [...new Set((await this.#read()).flat())]
+  }
+
+  /** Removes the empty topics whose lease has expired, and gives a lease to the topics of older programs. */
+  async prune (hasJobs: (topic: string) => Promise<boolean>): Promise<void> {
+    const [leased, listed] = await this.#read()
+    const unleased = new Set(listed).difference(new Set(leased))
+    if (unleased.size > 0) await this.#lease([...unleased])
+    for (const topic of await this.#run(findingExpired, [this.#leases], []) as string[]) {
+      if (!await hasJobs(topic)) await this.#connection.run(client => client.srem(this.#set, topic))
+      await (await hasJobs(topic) ? this.#register(topic) : this.#run(endingLease, [this.#leases], [topic]))
+    }
+  }
+
+  #read (): Promise<[leased: string[], listed: string[]]> {
+    return Promise.all([
+      this.#connection.run(client => client.zrange(this.#leases, 0, -1)),
+      this.#connection.run(client => client.smembers(this.#set))
+    ])
+  }
+
+  #register (topic: string): Promise<unknown> {
+    return Promise.all([this.#lease([topic]), this.remember([topic])])
+  }
+
+  #lease (topics: readonly string[]): Promise<unknown> {
+    return this.#run(leasing, [this.#leases], [0, ...topics])
+  }
+
+  #run (lua: string, keys: readonly string[], words: ReadonlyArray<string | number>): Promise<unknown> {
+    return this.#connection.run(client => client.eval(lua, keys.length, keys, words))
+  }
+}

@@ -1,0 +1,58 @@
+/** Converts jobs to the arguments of the Redis scripts, and their responses to jobs. */
+import { tickOfRunKey } from '../../base/timing/timing.ts'
+import { type Argument, type RedisTopics, textOf } from './topics.ts'
+import type { ChildFailurePolicy, NewFlowJob } from '../storage-features.ts'
+import { type JobState, type NewJob, type SeenJob, seenState, type StoredJob } from '../storage.ts'
+
+/** Returns what the Lua function `jobAt` reads. */
+export function jobWords (topics: RedisTopics, job: NewJob, id: number): Argument[] {
+  const { topic, priority, delayMs, ttrMs, body, keepMs, keepFailedMs, debounceId, trace } = job
+  // Older versions can delete a blocked job only if it has `keep`. Lua's JSON rejects half of a surrogate pair.
+  const options = (keepMs ?? keepFailedMs ?? debounceId ?? trace) === undefined ? '' : JSON.stringify({
+    keep: keepMs ?? (debounceId === undefined ? undefined : 0),
+    keepFailed: keepFailedMs,
+    debounce: debounceId?.toWellFormed(),
+    trace: trace?.toWellFormed()
+  })
+  return [textOf(id), topics.baseOf(topic), priority, delayMs, ttrMs, body, options]
+}
+
+/** Returns what the Lua function `putFlow` reads. */
+export const flowWords = (
+  topics: RedisTopics,
+  jobs: readonly NewFlowJob[],
+  ids: readonly number[],
+  onChildFailure: ChildFailurePolicy
+): Argument[] => [
+  onChildFailure,
+  jobs.at(-1)!.uniqueId ?? '',
+  ...jobs.flatMap((job, index) => [...jobWords(topics, job, ids[index]!), job.parent ?? ''])
+]
+
+export const storedJob = (
+  topic: string,
+  [id, priority, ttrMs, attempts, crashes, body, keepsResult, runKey, trace]: readonly unknown[]
+): StoredJob => ({
+  id: Number(id),
+  topic,
+  body: body as Buffer,
+  priority: Number(priority),
+  ttrMs: Number(ttrMs),
+  attempts: Number(attempts),
+  crashes: Number(crashes),
+  ...keepsResult === 1 && { keepsResult: true },
+  ...runKey !== 0 && { schedule: tickOfRunKey(String(runKey)) },
+  ...trace !== 0 && { trace: String(trace) }
+})
+
+export function seenJob (topic: string, words: readonly unknown[]): SeenJob {
+  const [state, remainingMs, lastError, stack, parent] = words.slice(9).map(String)
+  return {
+    ...storedJob(topic, words),
+    ...seenState(state as JobState | 'blocked'),
+    remainingMs: Number(remainingMs),
+    ...lastError !== '' && { lastError },
+    ...stack !== '' && { stack },
+    ...parent !== '' && { parent: Number(parent) }
+  }
+}
