@@ -1,0 +1,89 @@
+/**
+ * Decides whether a history is linearizable: whether its calls have an order that respects real time, and in which the
+ * model returns what the clients have seen. This is Wing and Gong's search, with Lowe's cache of visited states.
+ */
+import { type Call, type History, lineOf, shown } from './history.ts'
+import { type Freedoms, Model } from './model.ts'
+
+export interface Violation {
+  /** One line that names the call which no order explains. */
+  readonly summary: string
+  readonly details: readonly string[]
+}
+
+const statesMax = 100_000
+
+/** @param tickMs  the time of the schedules' tick */
+export function check (history: History, freedoms: Freedoms, tickMs = Infinity): Violation | undefined {
+  const endOf = ({ effect, end }: Call): number => effect === 'unknown' ? Number.MAX_SAFE_INTEGER : end
+  const calls = history.calls.flatMap(call => call.after === undefined ? call : [call.after, call])
+    .filter(({ effect }) => effect !== 'none').sort((a, b) => endOf(a) - endOf(b))
+  const indexes = new Map(calls.map((call, index) => [call, index]))
+  const visited = new Set<string>()
+  let furthest: { call: Call, model: Model } | undefined
+
+  function explains (model: Model, left: readonly Call[], state = String(model)): boolean {
+    const [due] = left
+    if (due === undefined || due.effect === 'unknown') return true
+    const begun = left.filter(({ start }) => start < due.end)
+    const key = `${begun.map(call => indexes.get(call)).join()} ${state}`
+    if (visited.has(key) || visited.size === statesMax) return false
+    visited.add(key)
+    if (due.effect === 'certain' && due.seen !== undefined && due.end > (furthest?.call.end ?? 0)) {
+      furthest = { call: due, model }
+    }
+    const without = (call: Call): Call[] => left.filter(other => other !== call)
+    const enabled = begun.filter(({ after }) => after === undefined || !begun.includes(after))
+    const reads = []
+    for (const call of enabled.filter(({ isRead }) => isRead)) {
+      for (const next of successors(model, call)) {
+        // A read that fits now and teaches nothing cannot fit better later.
+        if (String(next) === state) return explains(model, without(call), state)
+        reads.push({ next, call })
+      }
+    }
+    const takes = (effect: Call['effect']): boolean =>
+      enabled.some(call =>
+        !call.isRead && call.effect === effect && successors(model, call).some(next => {
+          const nextState = String(next)
+          return (effect === 'certain' || nextState !== state) && explains(next, without(call), nextState)
+        })
+      )
+    return reads.some(({ next, call }) => explains(next, without(call))) ||
+      (due.effect === 'optional' && explains(model, without(due), state)) ||
+      takes('certain') ||
+      outcomes(model, next => next.advance(due.endMs >= tickMs)).some(({ next }) => explains(next, left)) ||
+      takes('unknown') || takes('optional')
+  }
+
+  if (explains(new Model(freedoms), calls)) return undefined
+  const { call, model } = furthest!
+  const expected = new Set(outcomes(model, call.step).map(({ result }) => shown(result)))
+  const verdict = visited.size === statesMax ? `undecided after ${statesMax} states: ` : ''
+  return {
+    summary: `${verdict}${lineOf(call).trim()}, but the model has ${[...expected].join(' or ')}`,
+    details: [...history.lines(call.end), 'The model, in one of the orders that got furthest:', String(model)]
+  }
+}
+
+/** Yields each state in which the call can leave the model, given what its client has seen. */
+const successors = (model: Model, { step, effect, seen }: Call): IteratorObject<Model> =>
+  outcomes(model, step)
+    .filter(({ result }) => effect !== 'certain' || JSON.stringify(result) === JSON.stringify(seen))
+    .map(({ next }) => next)
+
+/** Runs a step on a copy of the model, once for each combination of its choices. */
+function* outcomes (model: Model, step: Call['step']): Generator<{ next: Model, result: unknown }> {
+  const paths: number[][] = [[]]
+  for (const path of paths) {
+    let depth = 0
+    const next = model.copy(options => {
+      if (depth === path.length) {
+        for (let index = 1; index < options.length; index++) paths.push([...path, index])
+        path.push(0)
+      }
+      return options[path[depth++]!]
+    })
+    yield { next, result: step(next) }
+  }
+}

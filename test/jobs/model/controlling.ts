@@ -1,0 +1,108 @@
+/** The calls that put jobs, and those that change a job without having reserved it. */
+import type { Client } from './client.ts'
+import type { Call } from './history.ts'
+import type { Model } from './model.ts'
+import { described, uniqueIds } from './plans.ts'
+
+export async function put (client: Client, plan = client.program.plans.job(client.dice)): Promise<void> {
+  const { queue, dice, program: { plans, hasControl } } = client
+  const flow = plans.toPut(plan)
+  const { topic, body, ...options } = flow
+  const isFlow = plan.children.length > 0
+  const text = `${isFlow ? 'Flow' : ''} ${described(plan)}`
+  if (hasControl && dice.chance(0.7)) {
+    await client.call('stores', `add${text}`, async () => {
+      const { id, isNew } = await (isFlow ? queue.addFlow(flow) : queue.add(topic, body, options))
+      return { id: client.learn(id), isNew }
+    }, (model, seen) => model.add(plan, seen?.id))
+  } else {
+    await client.call(
+      'stores',
+      `put${text}`,
+      async () => client.learn(await (isFlow ? queue.putFlow(flow) : queue.put(topic, body, options))),
+      (model, seen) => model.add(plan, seen).id
+    )
+  }
+}
+
+export const putFlow = (client: Client): Promise<void> => put(client, client.program.plans.flow(client.dice))
+
+/** Only the jobs of one topic are stored atomically. */
+export async function putBatch (client: Client, topic = client.anyTopic()): Promise<void> {
+  const { queue, dice, program: { plans } } = client
+  const batch = Array.from({ length: 2 + dice.below(2) }, () => ({ ...plans.job(dice), topic }))
+  await client.call(
+    'stores',
+    `putBatch ${batch.map(described).join(', ')}`,
+    async () => (await queue.putBatch(batch.map(plan => plans.toPut(plan)))).map(id => client.learn(id)),
+    (model, seen) => batch.map((plan, index) => model.add(plan, seen?.[index]).id)
+  )
+}
+
+export const cancel = (client: Client, id = client.anyId()): Promise<boolean | undefined> =>
+  client.call(
+    'changes',
+    `cancel #${id}`,
+    async () => await client.queue.cancel(id),
+    model => model.cancel(model.find(id), true)
+  )
+
+export async function cancelByKey (client: Client, topic = client.anyTopic()): Promise<void> {
+  const uniqueId = client.dice.pick(uniqueIds)
+  await client.call(
+    'changes',
+    `cancelByKey ${topic} ${uniqueId}`,
+    async () => await client.queue.cancel({ topic: client.real(topic), uniqueId }),
+    (model, _, call) => model.cancel(model.labelled(model.recall(call.start)), true)
+  )
+  lookedFirst(client, model => model.holderOf(topic, uniqueId)?.label ?? 'none')
+}
+
+/**
+ * Completes a job that the queue holds through `reserve`, or that the calling handler runs. It cancels any other, and
+ * interrupts its relatives only if it has found the job running.
+ */
+export async function deleteById (client: Client, id = client.anyId(), handlerToken?: string): Promise<void> {
+  const { reserved } = client.process
+  const token = handlerToken ?? reserved.findLast(({ job, isEnding }) => job.id === id && !isEnding)?.token ?? 'none'
+  await client.call('changes', `delete #${id}`, async () => await client.queue.delete(id), (model, _, call) => {
+    const wasRunning = model.recall(call.start) === 'reserved'
+    const job = model.find(id)
+    // While a call of this queue reserves or releases the job, either may come first.
+    const isOwn = job?.token === token ||
+      (reserved.some(held => held.token === job?.token) && model.choose([true, false])!)
+    if (isOwn) return model.finish(job, { to: 'done' })
+    return model.cancel(job, wasRunning || job?.state === 'reserved') === true ? 'ok' : 'NOT_FOUND'
+  })
+  lookedFirst(client, model => model.find(id)?.state === 'reserved' ? 'reserved' : 'other')
+}
+
+export async function kick (client: Client, id = client.anyId()): Promise<void> {
+  await client.call(
+    'changes',
+    `kick #${id}`,
+    async () => await client.queue.kick(id),
+    (model, _, call) => model.recall(call.start) === true ? model.makeReady(id) : 'NOT_FOUND'
+  )
+  lookedFirst(client, model => ['buried', 'delayed', 'blocked'].includes(model.stateOf(model.find(id))))
+}
+
+export async function pause (
+  client: Client,
+  topic = client.anyTopic(),
+  isPaused = client.dice.chance(0.4)
+): Promise<void> {
+  const verb = isPaused ? 'pause' : 'resume'
+  await client.call(
+    'stores',
+    `${verb} ${topic}`,
+    async () => await client.queue[verb](client.real(topic)),
+    model => model.setPaused(topic, isPaused)
+  )
+}
+
+/** The storages have no single call for the client's last one, so the queue looks the job up before it changes it. */
+function lookedFirst ({ last }: Client, look: (model: Model) => string | boolean): void {
+  const step: Call['step'] = model => model.remember(last.start, look(model))
+  if (last.effect !== 'none') last.after = { ...last, effect: 'certain', seen: undefined, step }
+}

@@ -1,0 +1,65 @@
+/** The calls of one program, with the order in which they began and ended. */
+import type { Model } from './model.ts'
+
+export interface Call {
+  readonly client: string
+  /** The call as a reader sees it. Its first word is its kind. */
+  readonly text: string
+  /** Positions in the order of all beginnings and ends. */
+  readonly start: number
+  end: number
+  /** The wall clock at the end, which tells whether a schedule's tick can have preceded it. */
+  endMs: number
+  /** What the client has seen: plain data, or the code of an error. */
+  seen?: unknown
+  /**
+   * - `certain`: it has taken effect between its start and its end.
+   * - `optional`: the same, or not at all. Its result is unknown.
+   * - `unknown`: it has failed, and may take effect at any time after its start.
+   * - `none`: it was refused, or it is a read that has failed.
+   */
+  effect: 'certain' | 'optional' | 'unknown' | 'none'
+  readonly isRead: boolean
+  /** Takes the call's step, and returns what the client must have seen. */
+  readonly step: (model: Model) => unknown
+  /** The first half of a call that takes two steps. */
+  after?: Call
+  note?: string
+}
+
+export class History {
+  readonly calls: Call[] = []
+  #position = 0
+
+  get position (): number {
+    return this.#position
+  }
+
+  next (): number {
+    return ++this.#position
+  }
+
+  begin (call: Pick<Call, 'client' | 'text' | 'isRead' | 'step'>, start = this.next()): Call {
+    this.calls.push({ ...call, start, end: Infinity, endMs: Infinity, effect: 'none' })
+    return this.calls.at(-1)!
+  }
+
+  end (call: Call, effect: Call['effect'], seen?: unknown): void {
+    Object.assign(call, { end: this.next(), endMs: Date.now(), effect, seen })
+  }
+
+  /** Whether another call may have been changing something during this one. */
+  isContended (call: Call): boolean {
+    return this.calls.some(other => other !== call && !other.isRead && other.start < call.end && other.end > call.start)
+  }
+
+  /** Lists the calls that began before a position. */
+  lines (end = Infinity): string[] {
+    return this.calls.filter(({ start }) => start < end).sort((a, b) => a.start - b.start).map(lineOf)
+  }
+}
+
+export const shown = (value: unknown): string => JSON.stringify(value)?.replaceAll(/["\\]/g, '') ?? '?'
+
+export const lineOf = ({ start, end, client, text, seen, note }: Call): string =>
+  `${`${start}-${end}`.padStart(8)} ${client} ${text} -> ${shown(seen)}${note === undefined ? '' : `  (${note})`}`

@@ -1,0 +1,126 @@
+/** The calls that only read. */
+import type { JobState, JobStatus, SeenJob, TaskRun } from '../../../src/jobs/index.ts'
+import type { Client } from './client.ts'
+import { countedStates, type Named, type Status } from './model.ts'
+import { nameIn, uniqueIds } from './plans.ts'
+
+const statusOf = ({ state, result, isResultDropped, error }: JobStatus<unknown, unknown>): Status => ({
+  state,
+  result: Buffer.isBuffer(result) ? nameIn(result) : result as string | undefined,
+  isResultDropped,
+  error
+})
+
+const jobOf = ({ id, body, state, isBlocked, attempts, lastError }: SeenJob): Named & Record<string, unknown> => ({
+  id,
+  name: nameIn(body),
+  state: isBlocked === true ? 'blocked' : state,
+  attempts,
+  error: lastError
+})
+
+function listOf (client: Client, jobs: readonly SeenJob[]): Named[] {
+  for (const { id } of jobs) client.learn(id)
+  return jobs.map(jobOf).sort((a, b) => a.id - b.id)
+}
+
+export const stats = (client: Client, topic = client.anyTopic()): Promise<Record<string, unknown> | undefined> =>
+  client.call('reads', `stats ${topic}`, async () => {
+    const counts = await client.queue.stats(client.real(topic))
+    return Object.fromEntries(
+      countedStates.map(state => [state, counts[state] ?? 0]).filter(([, count]) => count !== 0)
+    )
+  }, model => model.stats(topic))
+
+export const status = (client: Client, id = client.anyId()): Promise<unknown> =>
+  client.call(
+    'reads',
+    `status #${id}`,
+    async () => statusOf(await client.queue.status(id)),
+    (model, seen) => model.status(model.find(id), seen)
+  )
+
+/** The client goes on meanwhile. The wait has no timeout, so it must end by the time that all jobs have ended. */
+export async function waitFor (client: Client, id = client.anyId()): Promise<void> {
+  const { waits, ending: { signal } } = client.program
+  const wait = async (): Promise<Status> => statusOf(await client.queue.waitFor(id, { signal }))
+  waits.push(client.call('reads', `waitFor #${id}`, wait, (model, seen) => {
+    const expected = model.status(model.find(id), seen)
+    return expected.state === 'pending' ? 'a pending job' : expected
+  }))
+}
+
+export const peek = (client: Client, id = client.anyId()): Promise<unknown> =>
+  client.call('reads', `peek #${id}`, async () => {
+    const job = await client.queue.peek(id)
+    return job === undefined ? 'none' : jobOf(job)
+  }, model => model.peek(model.find(id)))
+
+/** A handler that has lost its job may get an error instead of an empty list. */
+export const children = (client: Client, id = client.anyId(), run?: TaskRun): Promise<unknown> =>
+  client.call(
+    'reads',
+    `children #${id}`,
+    async () =>
+      (await (run?.children() ?? client.queue.children(id))).map(child => ({
+        id: client.learn(child.id),
+        ...statusOf(child)
+      })),
+    (model, seen) =>
+      run !== undefined && seen === undefined && model.stateOf(model.find(id)) === 'gone'
+        ? 'NOT_RESERVED'
+        : model.children(id, seen)
+  )
+
+export const peekBatch = (
+  client: Client,
+  topic = client.anyTopic(),
+  state: JobState | 'failed' = client.dice.pick([
+    'ready',
+    'delayed',
+    'reserved',
+    'buried',
+    client.program.hasControl ? 'failed' : 'ready'
+  ])
+): Promise<Named[] | undefined> =>
+  client.call(
+    'reads',
+    `peekBatch ${topic} ${state}`,
+    async () => listOf(client, await client.queue.peekBatch(client.real(topic), state, 100)),
+    (model, seen) => model.list(topic, state, '', seen)
+  )
+
+export const search = (
+  client: Client,
+  topic = client.anyTopic(),
+  text = client.dice.pick(['j', 'j1', 'e'])
+): Promise<unknown> =>
+  client.call(
+    'reads',
+    `search ${topic} ${text}`,
+    async () => listOf(client, await client.queue.search(client.real(topic), text.toUpperCase(), { limit: 100 })),
+    (model, seen) => model.list(topic, undefined, text, seen)
+  )
+
+export const findId = (
+  client: Client,
+  topic = client.anyTopic(),
+  uniqueId = client.dice.pick(uniqueIds)
+): Promise<unknown> =>
+  client.call(
+    'reads',
+    `findId ${topic} ${uniqueId}`,
+    async () => await client.queue.findId(client.real(topic), uniqueId) ?? -1,
+    (model, seen) => {
+      const job = model.holderOf(topic, uniqueId)
+      return job === undefined ? -1 : model.idOf(job, Math.max(0, seen ?? 0))
+    }
+  )
+
+export const isPaused = (client: Client, topic = client.anyTopic()): Promise<unknown> =>
+  client.call(
+    'reads',
+    `isPaused ${topic}`,
+    async () => await client.queue.isPaused(client.real(topic)),
+    model => model.paused.includes(topic)
+  )

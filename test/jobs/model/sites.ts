@@ -1,0 +1,179 @@
+/** The five storages: how their servers start, how a program's queues reach them, and how they become full. */
+import { rm } from 'node:fs/promises'
+import type { NetConnectOpts } from 'node:net'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type * as Jobs from '../../../src/jobs/index.ts'
+import { temporaryFolder } from '../../broker/kit.ts'
+import { Cluster } from '../../cluster/cluster.ts'
+import { SmallDisk } from '../../cluster/disks.ts'
+import { openNetwork } from '../../cluster/network.ts'
+import { MySQLServer } from '../mysql-server.ts'
+import { RedisServer } from '../redis-server.ts'
+import type { Dice } from './dice.ts'
+import { Link, listen } from './link.ts'
+
+export type Library = typeof Jobs
+
+/** Runs its teardowns in reverse order, as a test does. */
+export class Scope extends AsyncDisposableStack {
+  teardown (end: () => unknown): void {
+    this.defer(async () => {
+      await end()
+    })
+  }
+}
+
+interface Access {
+  /** The program's name, which no other program has. */
+  readonly name: string
+  readonly link: Link
+  readonly isFull: boolean
+  readonly scope: Scope
+}
+
+export interface Site {
+  readonly storage: (access: Access) => Promise<Jobs.JobStorage>
+  /** Makes a server full for a while. Without it, each program has a small storage and fills that itself. */
+  readonly squeeze?: (dice: Dice) => Promise<void>
+  /** "A storage may cancel in several steps." */
+  readonly cancelsInSteps?: boolean
+  /** "A failed call may still have taken effect", here even after its connection has closed. */
+  readonly commitsLate?: boolean
+  /** "A claim may pass over a job that another call has locked." */
+  readonly locksJobs?: boolean
+  /** "A database that has no space left for a change may reject any change with `QUEUE_FULL`." */
+  readonly lacksReserve?: boolean
+}
+
+type Start = (scope: Scope, library: Library, root: string) => Promise<Site>
+
+const timeout = '60s'
+const smallBytes = 512 * 1024
+
+const memory: Start = async (_, { MemoryStorage }) => ({
+  storage: async ({ isFull }) => new MemoryStorage(isFull ? { bytesMax: smallBytes } : {})
+})
+
+const sqlite: Start = async (scope, { SQLiteStorage }) => {
+  const folder = await temporaryFolder(scope)
+  return {
+    storage: async ({ name, isFull, scope }) => {
+      const path = join(folder, name)
+      scope.teardown(async () => await rm(path, { force: true }))
+      return new SQLiteStorage({ path, flush: 'os', timeout, ...isFull && { bytesMax: smallBytes } })
+    }
+  }
+}
+
+const redis: Start = async (scope, { RedisStorage }) => {
+  const server = await RedisServer.start(scope)
+  const usedBytes = "return tonumber(redis.call('INFO', 'memory'):match('used_memory:(%d+)'))"
+  // The buffer of the append-only file counts as used memory, but not towards the limit.
+  await server.call('CONFIG', 'SET', 'appendonly', 'no')
+  return {
+    storage: async access => {
+      const address = await proxied(access, { host: '127.0.0.1', port: server.port })
+      return new RedisStorage({ url: `redis://${address}`, prefix: access.name, timeout })
+    },
+    // The limit lies so close to the use that calls cross it halfway.
+    squeeze: async dice => {
+      const bytes = Number((await server.call('EVAL', usedBytes, '0')).slice(1))
+      await server.call('CONFIG', 'SET', 'maxmemory', String(bytes - 40_000 + dice.below(80_000)))
+      await sleep(30)
+      await server.call('CONFIG', 'SET', 'maxmemory', '0')
+    }
+  }
+}
+
+const mysql: Start = async (scope, { MySQLStorage }) => {
+  // All tables share one file that cannot grow.
+  const { socket, database } = await MySQLServer.start(scope, [
+    '--innodb-file-per-table=0',
+    '--innodb-data-file-path=ibdata1:48M',
+    '--innodb-undo-tablespaces=2',
+    '--innodb-flush-log-at-trx-commit=0',
+    '--skip-innodb-doublewrite',
+    '--max-connections=1000'
+  ])
+  const fill = async (table: string, rows: number): Promise<void> => {
+    await database.run(`CREATE TABLE IF NOT EXISTS ${table} (bytes BLOB)`)
+    for (let left = rows; left > 0; left--) {
+      await database.runOnce(`INSERT INTO ${table} SELECT REPEAT('x', 7000) FROM seq_1_to_20`)
+    }
+  }
+  return {
+    locksJobs: true,
+    lacksReserve: true,
+    storage: async access =>
+      new MySQLStorage({ url: `mysql://root@${await proxied(access, { path: socket })}/test`, timeout }),
+    squeeze: async () => {
+      await fill('ballast', 1000).catch((error: Jobs.RingMQError) => {
+        if (error.code !== 'QUEUE_FULL') throw error
+      })
+      await sleep(3000)
+      await database.run('DROP TABLE IF EXISTS ballast')
+      await sleep(500)
+    }
+  }
+}
+
+const brokers: Start = async (scope, { BrokerStorage, JobQueue }, root) => {
+  const network = await openNetwork('plain', 3)
+  const links = new Map<string, Link>()
+  // A broker tells all clients the same port, so the client id in the first request selects the link.
+  const proxies = await Promise.all(
+    network.places.map(async ({ host, clientPort: port }) =>
+      await listen(socket =>
+        socket.once('data', (bytes: Buffer) => {
+          const link = links.get(bytes.toString('latin1', 14, 14 + bytes.readInt16BE(12))) ?? direct
+          link.join(socket, { host, port })
+          socket.emit('data', bytes)
+        })
+      )
+    )
+  )
+  const direct = new Link()
+  for (const { server } of proxies) scope.teardown(() => server.close())
+  const folder = await temporaryFolder(scope)
+  const disk = SmallDisk.mount(folder, 384 * 2 ** 20)
+  if (typeof disk === 'string') console.error(`The brokers' disk will not become full: ${disk}`)
+  else scope.teardown(() => disk.unmount())
+  const cluster = await Cluster.start({
+    network,
+    root,
+    folder,
+    flags: ['--threads', '1', '--jobs-port', '0', '--log-internal-flush', 'os', '--raft-election-rtt', '100'],
+    each: index => ({ env: { RINGMQ_ADVERTISED_PORT: String(proxies[index]!.port) } })
+  })
+  scope.teardown(async () => await cluster.close())
+  const options = { brokers: proxies.map(({ port }) => `127.0.0.1:${port}`), timeoutMs: 60_000 }
+  await scope.use(new JobQueue({ storage: new BrokerStorage(options) })).start()
+  let clients = 0
+  return {
+    cancelsInSteps: true,
+    commitsLate: true,
+    storage: async ({ link, isFull, scope }) => {
+      const clientId = `queue-${++clients}`
+      links.set(clientId, link)
+      scope.teardown(() => links.delete(clientId))
+      // The client repeats a refused put until its timeout.
+      return new BrokerStorage({ ...options, clientId, ...isFull && { timeoutMs: 1500 } })
+    },
+    // Brokers refuse jobs below 64 MiB, and measure the space once a second.
+    squeeze: async () => {
+      if (typeof disk !== 'string') disk.fill(48 * 2 ** 20)
+      await sleep(3500)
+      if (typeof disk !== 'string') disk.empty()
+      await sleep(3000)
+    }
+  }
+}
+
+export const sites = { memory, sqlite, redis, mysql, brokers }
+
+async function proxied ({ link, scope }: Access, target: NetConnectOpts): Promise<string> {
+  const { server, port } = await listen(socket => link.join(socket, target))
+  scope.teardown(() => server.close())
+  return `127.0.0.1:${port}`
+}

@@ -1,0 +1,134 @@
+/** The calls of workers, which either reserve jobs by hand or run a task. */
+import { once } from 'node:events'
+import type { RingMQError, TaskRun } from '../../../src/jobs/index.ts'
+import type { Client, Held } from './client.ts'
+import { cancel, deleteById, put } from './controlling.ts'
+import { type Call, shown } from './history.ts'
+import type { Named, Outcome } from './model.ts'
+import { children, stats } from './observing.ts'
+import { delays } from './plans.ts'
+import { claimedOf, mayPassOver } from './unseen-claims.ts'
+
+/** A task that gets no job within this time is stopped. Either outcome is correct. */
+const idleMs = 300
+
+export async function reserve (
+  client: Client,
+  topic = client.anyTopic(),
+  count: number = client.dice.pick([1, 1, 2])
+): Promise<void> {
+  const token = client.program.plans.name('t')
+  const timeout = client.dice.pick([0, 0, 0, '10ms'])
+  await client.call('changes', `reserve ${topic} ${count} as ${token}`, async () => {
+    const jobs = await client.queue.reserveBatch(client.real(topic), count, { timeout })
+    for (const job of jobs) {
+      const held = { job, token, isEnding: false }
+      client.held.push(held)
+      client.process.reserved.push(held)
+      client.process.noteSeen(client.learn(job.id), job.token)
+    }
+    return jobs.map(claimedOf)
+  }, (model, seen, call) => model.claim(topic, count, token, seen, mayPassOver(client.program, call)))
+  // The failed claim has its own record.
+  if (client.last.effect !== 'certain') client.last.effect = 'none'
+}
+
+export async function finish (client: Client, held: Held, outcome: Outcome): Promise<void> {
+  const { job, token } = Object.assign(held, { isEnding: true })
+  const { queue } = client
+  const verb = { done: 'complete', buried: 'bury', waiting: 'release' }[outcome.to]
+  await client.call('changes', `${verb} #${job.id} ${token} ${shown(outcome)}`, async () => {
+    if (outcome.to === 'done') await queue.complete(job, JSON.stringify(outcome.result))
+    else if (outcome.to === 'buried') await queue.bury(job, { error: outcome.error })
+    else await queue.release(job, { delay: delays[outcome.delay], postpone: outcome.isPostponed })
+  }, model => model.finish(model.held(token, job.id), outcome))
+}
+
+/** Ends a reservation, and makes one first if the client has none. Some tokens are used again after their end. */
+export async function work (client: Client): Promise<void> {
+  const { held, dice, queue } = client
+  if (held.length === 0) await reserve(client)
+  if (held.length === 0) return
+  const next = dice.chance(0.1) ? held[0]! : held.shift()!
+  const { job, token } = next
+  if (dice.chance(0.4)) await children(client, job.id)
+  if (dice.chance(0.2)) {
+    await client.call(
+      'changes',
+      `touch #${job.id} ${token}`,
+      async () => await queue.touch(job),
+      model => model.held(token, job.id) === undefined ? 'NOT_RESERVED' : 'ok'
+    )
+  }
+  await finish(client, next, anyOutcome(client))
+}
+
+function anyOutcome ({ dice, program: { plans } }: Client): Outcome {
+  if (dice.chance(0.6)) return { to: 'done', result: plans.name('r') }
+  if (dice.chance(0.6)) return { to: 'buried', error: plans.name('e') }
+  return { to: 'waiting', delay: plans.anyDelay(dice), isPostponed: dice.chance(0.5) }
+}
+
+/**
+ * Runs a task for one job. Its own requests are not visible: the claim lies between its start and the call of its
+ * handler, and the outcome is stored between the handler's end and the end of the stop.
+ */
+export async function runTask (client: Client, topic = client.anyTopic()): Promise<void> {
+  if ((await stats(client, topic))?.['ready'] === undefined) return
+  const { library, history, plans, count } = client.program
+  const token = plans.name('t')
+  const begin = (text: string, step: Call['step']): Call =>
+    history.begin({ client: client.name, text, isRead: false, step })
+  const claim: Call = begin(
+    `task ${topic} as ${token}`,
+    model => model.claim(topic, 1, token, claim.seen as Named[] | undefined, mayPassOver(client.program, claim))
+  )
+  const stopping = Promise.withResolvers<void>()
+  let end: Call | undefined
+  let handling: Promise<string> | undefined
+  const handle = async (run: TaskRun): Promise<string> => {
+    history.end(claim, 'certain', [claimedOf(run.job)])
+    client.process.noteSeen(run.job.id, run.job.token)
+    count('handler')
+    stopping.resolve()
+    await actAsHandler(client, run, token)
+    const isDone = client.dice.chance(0.75)
+    const name = plans.name(isDone ? 'r' : 'e')
+    const outcome: Outcome = isDone ? { to: 'done', result: name } : { to: 'buried', error: `PermanentError: ${name}` }
+    end = begin(`handler of #${run.job.id} ends ${shown(outcome)}`, model => {
+      model.finish(model.held(token), outcome)
+      return 'ok'
+    })
+    if (!isDone) throw new library.PermanentError(name)
+    return name
+  }
+  const task = new library.Task(client.queue, {
+    topic: client.real(topic),
+    retries: 1000,
+    handler: async (_, run) => await (handling = handle(run)),
+    onError: () => stopping.resolve()
+  })
+  task.start()
+  const timer = setTimeout(stopping.resolve, idleMs)
+  await stopping.promise
+  clearTimeout(timer)
+  await task.stop()
+  await handling?.catch(() => {})
+  if (end === undefined) history.end(claim, 'none', 'no job')
+  else history.end(end, 'certain', 'ok')
+}
+
+async function actAsHandler (client: Client, run: TaskRun, token: string): Promise<void> {
+  const { dice, program: { hasControl } } = client
+  const { job: { id }, signal } = run
+  await children(client, client.learn(id), run)
+  await client.yield(dice.pick([0, 2, 8]))
+  if (dice.chance(0.1)) await put(client)
+  if (dice.chance(0.1)) return await deleteById(client, id, token)
+  const isCancelled = hasControl && dice.chance(0.1) && await cancel(client, id) === true
+  if (!isCancelled && !signal.aborted) return
+  await client.call('reads', `abort of #${id}`, async () => {
+    if (!signal.aborted) await once(signal, 'abort')
+    return (signal.reason as RingMQError).code
+  }, model => model.held(token) === undefined ? 'CANCELLED' : 'a running job')
+}
