@@ -3,20 +3,7 @@
  * of its storages, and the CPU time of the program and the storage's server together. Each step waits until a power
  * loss cannot take it any more, except in memory.
  */
-import { mkdirSync, readFileSync, rmSync } from 'node:fs'
-import { dirname, join } from 'node:path'
-import type { Test } from 'tap'
-import {
-  BrokerStorage,
-  type Job,
-  JobQueue,
-  type JobStorage,
-  MemoryStorage,
-  MySQLStorage,
-  RedisStorage,
-  SQLiteStorage
-} from '../src/jobs/index.ts'
-import { MySQLServer } from '../test/jobs/mysql-server.ts'
+import { type Job, JobQueue } from '../src/jobs/index.ts'
 import {
   benchOptions,
   Checksum,
@@ -28,63 +15,14 @@ import {
   summary,
   wants
 } from './harness.ts'
-import { startRedis } from './peers/redis.ts'
+import { starters } from './job-storages.ts'
 import { type Cpu, cpuOfProcess, cpuSince } from './process-stats.ts'
-import { dataFolder, startRingmq } from './subjects.ts'
 
 const options = benchOptions()
 const valueBytes = 100
 const workersOf = { 'one by one': 64, 'in batches of 100': 4 } as const
 type Work = keyof typeof workersOf
 const jobsOf: Record<Work, number> = { 'one by one': 5000, 'in batches of 100': 20_000 }
-
-interface Opened {
-  readonly storage: JobStorage
-  /** Of its server, if it has one. */
-  readonly pid?: number
-  readonly stop: () => Promise<void>
-}
-
-const starters: Record<string, () => Promise<Opened>> = {
-  memory: async () => ({ storage: new MemoryStorage(), stop: async () => {} }),
-  SQLite: async () => ({
-    storage: new SQLiteStorage({ path: join(emptyFolder('sqlite'), 'jobs.db') }),
-    stop: async () => {}
-  }),
-  Redis: async () => {
-    const { port, server: { pid }, stop } = await startRedis('always')
-    return { storage: new RedisStorage({ url: `redis://127.0.0.1:${port}` }), pid, stop }
-  },
-  MariaDB: async () => {
-    // Its folder is on the same disk as those of the others.
-    process.env.TMPDIR = emptyFolder('mariadb')
-    const ends: Array<() => Promise<void>> = []
-    const { url, socket } = await MySQLServer.start({
-      teardown: (end: () => Promise<void>) => {
-        ends.unshift(end)
-      }
-    } as unknown as Test)
-    const pid = Number(readFileSync(join(dirname(socket), 'pid'), 'utf8'))
-    return {
-      storage: new MySQLStorage({ url }),
-      pid,
-      stop: async () => {
-        for (const end of ends) await end()
-      }
-    }
-  },
-  ringmq: async () => {
-    const { port, server: { pid }, stop } = await startRingmq({ flush: 'always' })
-    return { storage: new BrokerStorage({ brokers: `127.0.0.1:${port}` }), pid, stop }
-  }
-}
-
-function emptyFolder (name: string): string {
-  const folder = dataFolder(name)
-  rmSync(folder, { recursive: true, force: true })
-  mkdirSync(folder, { recursive: true })
-  return folder
-}
 
 /** All workers put a job, take the next one and delete it, until there were so many. */
 async function run (queue: JobQueue, pid: number | undefined, work: Work, count: number): Promise<Measurement> {
@@ -152,8 +90,8 @@ for (const work of Object.keys(workersOf) as Work[]) {
       lines.push(
         await results.measure(work, { server, workers: workersOf[work], valueBytes }, async () => {
           if (!options.smoke) settleDisk()
-          const { storage, pid, stop } = await starters[server]!()
-          const queue = await new JobQueue({ storage }).start()
+          const { connect, pid, stop } = await starters[server]!()
+          const queue = await new JobQueue({ storage: connect() }).start()
           try {
             const jobs = options.smoke ? 400 : jobsOf[work]
             if (!options.smoke) await run(queue, pid, work, jobs / 5)

@@ -19,7 +19,7 @@ const resize = new Task(queue, {
 })
 const zip = new Task(queue, {
   topic: 'zip',
-  handler: async (album, { children }) => `${album}.zip: ${(await children()).map(child => child.result).join(' ')}`
+  handler: async (album, { results }) => `${album}.zip: ${(await results()).join(' ')}`
 })
 resize.start()
 zip.start()

@@ -586,7 +586,7 @@ t.test('wrong options are refused', async t => {
   const queue = new JobQueue()
   const handler = (): void => {}
   for (const options of [
-    { topic: 'a' },
+    { topic: 'a', handler: 'send' },
     { topic: '', handler },
     { topic: 'a', handler, retries: -1 },
     { topic: 'a', handler, concurrency: 0 },

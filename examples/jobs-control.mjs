@@ -1,0 +1,26 @@
+// Three saves are indexed once, and a running export is cancelled by its key: `node jobs-control.mjs`
+import { setTimeout as sleep } from 'node:timers/promises'
+import { JobQueue, Task } from 'ringmq/jobs'
+
+const queue = await new JobQueue().start()
+
+const index = new Task(queue, { topic: 'index', handler: version => console.log(`indexed version ${version}`) })
+let id
+for (const version of [1, 2, 3]) id = await index.put(version, { debounceId: 'document-17', delay: '100ms' })
+index.start()
+await index.waitFor(id)
+
+const started = Promise.withResolvers()
+const exporting = new Task(queue, {
+  topic: 'export',
+  handler: async (format, { signal }) => {
+    started.resolve()
+    await sleep(60_000, format, { signal })
+  }
+})
+exporting.start()
+id = await exporting.put('pdf', { uniqueId: 'export-17', keep: '1h' })
+await started.promise
+await exporting.cancel({ uniqueId: 'export-17' })
+console.log(`the export is ${(await exporting.status(id)).state}`)
+await queue.stop()

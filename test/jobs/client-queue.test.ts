@@ -1,0 +1,79 @@
+/** The queue of `client.jobs()` shares its client's connections and its life. */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { once } from 'node:events'
+import t from 'tap'
+import { RingMQ } from '../../src/client/index.ts'
+import { Task } from '../../src/jobs/index.ts'
+import { openBroker } from '../broker/kit.ts'
+import { until } from '../until.ts'
+
+t.test('the queue of a client', async t => {
+  const { address: brokers } = await openBroker(t)
+  await using observer = new RingMQ({ brokers })
+
+  await t.test('needs no start, keeps the order of its first calls, and leaves the connections open', async t => {
+    const queue = observer.jobs()
+    t.equal(observer.jobs(), queue)
+    t.strictSame(await Promise.all([queue.put('a', '1'), queue.put('a', '2')]), [1, 2])
+    await queue.stop()
+    let opened = 0
+    const count = (): number => opened++
+    subscribe('ringmq:connection:open', count)
+    t.teardown(() => unsubscribe('ringmq:connection:open', count))
+    t.strictSame([await observer.jobs().put('a', '3'), opened], [3, 0])
+  })
+
+  await t.test("serves a closing client's handlers, and reserves no more", async t => {
+    const client = new RingMQ({ brokers })
+    await client.admin().createTopic({ name: 'orders' })
+    await client.producer().send({ topic: 'orders', value: 'lamp' })
+    const [job, message] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+    let handlers = 0
+    const handler = async (): Promise<number> => {
+      handlers++
+      await job.promise
+      return (await client.producer().send({ topic: 'orders', value: 'bill' })).partition
+    }
+    const task = new Task<void>(client.jobs(), { topic: 'b', handler })
+    task.start()
+    const id = await task.put(undefined, { keep: '1h' })
+    const consuming = client.consumer({ group: 'g', topics: ['orders'], start: 'earliest' }).run(async () => {
+      handlers++
+      await message.promise
+      await task.put()
+    })
+    await until(() => handlers === 2)
+    const closing = client.close()
+    job.resolve()
+    t.match(await observer.jobs().waitFor(id), { state: 'done' })
+    message.resolve()
+    await Promise.all([closing, consuming])
+    t.hasStrict(await observer.jobs().stats('b'), { ready: 1, reserved: 0 })
+    await t.rejects(client.jobs().put('b', ''), { code: 'CLOSED' })
+  })
+
+  await t.test('gives a job back when the close times out, and can be closed by a handler', async t => {
+    const client = new RingMQ({ brokers })
+    const closed = Promise.withResolvers<void>()
+    const task = new Task<void>(client.jobs(), {
+      topic: 'c',
+      onError: () => {},
+      handler: async (_, { signal }) => {
+        closed.resolve(client.close())
+        await once(signal, 'abort')
+      }
+    })
+    const id = await task.put()
+    task.start()
+    await closed.promise
+    await client.close({ timeout: 1 })
+    await until(async () => (await observer.jobs().peek(id))?.state === 'ready')
+    t.hasStrict(await observer.jobs().peek(id), { attempts: 0 })
+  })
+
+  await t.test('stores a put that was made just before the close', async t => {
+    const client = new RingMQ({ brokers })
+    const [id] = await Promise.all([client.jobs().put('d', ''), client.close()])
+    t.hasStrict(await observer.jobs().peek(id), { topic: 'd' })
+  })
+})

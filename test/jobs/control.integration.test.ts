@@ -1,0 +1,62 @@
+/** A web process controls the jobs that a worker runs, in each storage. */
+import { once } from 'node:events'
+import t from 'tap'
+import { JobQueue, Task, type TaskRun } from '../../src/jobs/index.ts'
+import { until } from '../until.ts'
+import { storageKinds } from './matrix-places.ts'
+
+await t.test('control of jobs', async t => {
+  for (const { name, skip, open } of await storageKinds(t)) {
+    await t.test(name, { skip: skip ?? false }, async t => {
+      const place = await open(t)
+      await using worker = await new JobQueue({ storage: place.storage(60_000) }).start()
+      await using web = name === 'memory' ? worker : await new JobQueue({ storage: place.storage(60_000) }).start()
+      const errors: unknown[] = []
+      const onError = (error: unknown): number => errors.push(error)
+      const runs: TaskRun[] = []
+      let parents = 0
+      const endless = async (_: void, run: TaskRun): Promise<string> => {
+        runs.push(run)
+        await once(run.signal, 'abort')
+        return 'too late'
+      }
+      new Task(worker, { topic: 'endless', concurrency: 2, onError, handler: endless }).start()
+      new Task(worker, { topic: 'parent', onError, handler: () => parents++ }).start()
+      const task = new Task<void, string>(web, { topic: 'endless' })
+      // No touch falls due, so only the polls can tell a handler.
+      const ttr = '1h'
+      const running = async (count: number): Promise<TaskRun[]> => {
+        await until(() => runs.length === count, 'the handlers run')
+        return runs.splice(0)
+      }
+      const isCancelled = ({ signal }: TaskRun): boolean => signal.reason?.code === 'CANCELLED'
+
+      await task.put(undefined, { ttr, uniqueId: 'u' })
+      const [plain] = await running(1)
+      t.equal(await task.cancel({ uniqueId: 'u' }), true)
+      await until(() => isCancelled(plain!), 'a job without keep is cancelled')
+      await t.rejects(task.cancel({ uniqueId: 'u' }), { code: 'NOT_FOUND', message: /uniqueId "u"/ })
+      await t.rejects(task.cancel(plain!.job.id), { code: 'NOT_FOUND' })
+      await t.rejects(plain!.children(), { code: 'NOT_RESERVED' }, 'it does not seem to have no children')
+
+      for (const [queue, method] of [[web, 'cancel'], [web, 'delete'], [worker, 'delete']] as const) {
+        const child = task.child(undefined, { ttr })
+        const root = await web.putFlow({ topic: 'parent', body: '', keep: '1h', children: [child, child] })
+        const children = await running(2)
+        await queue[method](children[0]!.job.id)
+        await until(() => children.every(isCancelled), 'both children are cancelled')
+        t.strictSame(await web.waitFor(root), { state: 'cancelled' }, method)
+        t.equal(await web.cancel(root), false)
+      }
+
+      const own = new Task<void>(worker, { topic: 'own', onError, handler: (_, { job }) => worker.delete(job.id) })
+      const waits = [{ keep: '1h' } as const, {}].map(async options =>
+        await web.waitFor(await own.put(undefined, options))
+      )
+      await until(async () => (await web.stats('own')).ready === 2)
+      own.start()
+      t.strictSame(await Promise.all(waits), [{ state: 'done' }, { state: 'unknown' }], 'a handler completes by id')
+      t.strictSame([parents, runs, errors, await web.allStats()], [0, [], [], new Map()])
+    })
+  }
+})

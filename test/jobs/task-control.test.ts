@@ -1,0 +1,194 @@
+/** What tasks do with cancellations, missing results, nested jobs and stack traces, on the storage in memory. */
+import t from 'tap'
+import { JobQueue, type JobStorage, MemoryStorage, PermanentError, Task, type TaskRun } from '../../src/jobs/index.ts'
+import { until } from '../until.ts'
+import { VirtualClock } from './virtual-clock.ts'
+
+const onError = (): void => {}
+const keep = '1h'
+
+t.test('a cancelled handler keeps its slot while it cleans up, and its error is no failure', async t => {
+  await using queue = await new JobQueue().start()
+  const cleaning = Promise.withResolvers<void>()
+  const events: unknown[] = []
+  const handler = async (value: number, { signal }: TaskRun): Promise<void> => {
+    events.push(value)
+    await cleaning.promise
+    signal.throwIfAborted()
+  }
+  const task = new Task(queue, { topic: 'a', handler, onError: error => events.push(error) })
+  task.start()
+  const [first, second] = [await task.put(1), await task.put(2, { keep })]
+  await until(() => events.length === 1)
+  await task.cancel(first)
+  t.strictSame([await task.waitFor(second, { timeout: 20 }), events], [{ state: 'pending' }, [1]])
+  cleaning.resolve()
+  t.strictSame([await task.waitFor(second), events], [{ state: 'done' }, [1, 2]])
+})
+
+t.test('a cancellation just before the handler returns is no error', async t => {
+  const storage = new MemoryStorage()
+  await using queue = await new JobQueue({ storage }).start()
+  const errors: unknown[] = []
+  const handler = (_: void, { job }: TaskRun): unknown => storage.cancel(job.id)
+  const task = new Task(queue, { topic: 'a', handler, onError: error => errors.push(error) })
+  task.start()
+  t.strictSame(await task.waitFor(await task.put(undefined, { keep })), { state: 'cancelled' })
+  await task.stop()
+  t.strictSame(errors, [])
+})
+
+t.test('a worker that deletes by id after its TTR completes its job', async t => {
+  const clock = new VirtualClock()
+  await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
+  const root = await queue.putFlow({ topic: 'b', body: '', children: [{ topic: 'a', body: '' }] })
+  const job = await queue.reserve('a')
+  clock.advance(61_000)
+  await queue.delete(job!.id)
+  t.match(await queue.peek(root), { state: 'ready' })
+})
+
+t.test('while failed flows fill the budget, no parent succeeds with results that it has not missed', async t => {
+  const clock = new VirtualClock()
+  await using queue = await new JobQueue({ storage: new MemoryStorage({ bytesMax: 400_000, clock }) }).start()
+  const page = new Task(queue, { topic: 'page', retries: 0, onError, handler: (size: number) => 'x'.repeat(size) })
+  const ways = {
+    results: async ({ results }: TaskRun) => (await results(page)).join('').length,
+    careless: async ({ children }: TaskRun) => (await children()).map(({ result }) => result).join('').length,
+    careful: async ({ children }: TaskRun) =>
+      (await children()).map(({ result, isResultDropped }) => isResultDropped ? 0 : result)[0]
+  }
+  const book = new Task(queue, { topic: 'book', onError, handler: (way: keyof typeof ways, run) => ways[way](run) })
+  page.start()
+  book.start()
+  const run = async (way: keyof typeof ways, ...sizes: number[]): Promise<object> =>
+    await book.waitFor(
+      await book.putFlow(way, { keep, keepFailed: '1d', children: sizes.map(size => page.child(size)) })
+    )
+  t.match(await run('results', 60_000, -1), { state: 'failed' })
+  t.match(await queue.peekBatch('book', 'failed', 9), { length: 1 })
+  t.match(await run('results', 60_000), { state: 'buried', error: /result of child \d+ is missing.*keepFailed/ })
+  t.match(await run('careless', 60_000), { state: 'buried', error: /is missing/ })
+  t.strictSame(await run('careful', 60_000), { state: 'done', result: 0 })
+  clock.advance(86_400_000)
+  t.strictSame(await queue.allStats(), new Map())
+  t.strictSame(await run('results', 60_000), { state: 'done', result: 60_000 })
+})
+
+t.test('with a uniqueId and keep, a retried handler does not put its job again', async t => {
+  await using queue = await new JobQueue().start()
+  let mails = 0
+  const mail = new Task<void>(queue, { topic: 'mail', handler: () => mails++ })
+  const handler = async (_: void, { job }: TaskRun): Promise<boolean> => {
+    const { id, isNew } = await mail.add(undefined, { uniqueId: `thanks-${job.id}`, keep })
+    await mail.waitFor(id)
+    if (job.attempts === 1) throw new Error('a later step fails')
+    return isNew
+  }
+  const order = new Task(queue, { topic: 'order', backOff: 0, onError, handler })
+  mail.start()
+  order.start()
+  t.strictSame(
+    [await order.waitFor(await order.put(undefined, { keep })), mails],
+    [{ state: 'done', result: false }, 1]
+  )
+})
+
+for (const crashed of [['outer'], ['inner'], ['outer', 'inner']]) {
+  t.test(`a handler can wait for a nested job after a crash of: ${crashed}`, async t => {
+    const clock = new VirtualClock()
+    const storage = new MemoryStorage({ clock })
+    await using queue = await new JobQueue({ storage }).start()
+    const inner = new Task<void, number>(queue, { topic: 'inner', handler: () => 7 })
+    const innerId = await inner.put(undefined, { keep })
+    const handler = async (): Promise<unknown> => {
+      inner.start()
+      return (await inner.waitFor(innerId, { timeout: '30s' })).result
+    }
+    const outer = new Task<void>(queue, { topic: 'outer', handler })
+    const id = await outer.put(undefined, { keep })
+    await storage.claim(crashed, 2, 'a process that dies')
+    clock.advance(61_000)
+    outer.start()
+    t.strictSame(await outer.waitFor(id), { state: 'done', result: 7 })
+  })
+}
+
+t.test('a job keeps the frames of its error and its cause, however long the message is', async t => {
+  await using queue = await new JobQueue().start()
+  const connect = (): Error => new Error('no route to mysql://anna:secret@db/shop')
+  function charge (): never {
+    throw new PermanentError('é'.repeat(9000), { cause: connect() })
+  }
+  const task = new Task<void>(queue, { topic: 'a', handler: charge, onError })
+  task.start()
+  const id = await task.put()
+  await task.waitFor(id)
+  const [{ lastError = '', stack = '' } = {}] = await queue.search('a', 'NO ROUTE')
+  t.match(stack, /at .*charge[^]*caused by Error: no route.*\n +at connect/)
+  t.notMatch(stack, /secret/)
+  t.ok(Buffer.byteLength(lastError) <= 256 && Buffer.byteLength(stack) <= 4096)
+})
+
+t.test('thousands of waits share their polls', async t => {
+  const storage: JobStorage = new MemoryStorage()
+  const reads: number[] = []
+  storage.statuses = async jobs => {
+    reads.push(jobs.length)
+    return await Promise.all(jobs.map(({ id }) => storage.status!(id)))
+  }
+  await using queue = await new JobQueue({ storage }).start()
+  const ids = await queue.putBatch(Array(3000).fill({ topic: 'a', body: '', keep }))
+  const waits = Promise.all(ids.map(id => queue.waitFor(id)))
+  await until(() => reads.length > 3)
+  await Promise.all(ids.map(id => storage.cancel!(id)))
+  t.ok((await waits).every(({ state }) => state === 'cancelled'))
+  t.strictSame(new Set(reads), new Set([1000]))
+})
+
+t.test('the types of results and progress say what arrives', async t => {
+  await using queue = await new JobQueue().start()
+  interface Report {
+    at: Date
+    tags: Set<string>
+    pair: [number, Date]
+    note?: string
+    print(): void
+  }
+  const report: Report = { at: new Date(0), tags: new Set('a'), pair: [1, new Date(0)], print: () => {} }
+  new Task<number, Report, { percent: number }>(queue, {
+    topic: 'a',
+    handler: (_, { progress }) => {
+      // @ts-expect-error: the progress has another type
+      progress(50)
+      return report
+    }
+  }).start()
+  const task = new Task<number, Report, { percent: number }>(queue, { topic: 'a' })
+  t.throws(() => task.start(), { code: 'INVALID_ARGUMENT', message: /no handler/ })
+  const status = await task.waitFor(await task.put(1, { keep }), {
+    onProgress: ({ percent }) => percent satisfies number
+  })
+  // @ts-expect-error: only a done job is sure to have a result
+  t.ok(status.result.at)
+  if (status.state !== 'done') throw new Error(status.state)
+  const at = '1970-01-01T00:00:00.000Z'
+  t.strictSame(status.result, { at, tags: {}, pair: [1, at] } satisfies typeof status.result)
+  t.equal(status.result.at satisfies string, at)
+})
+
+t.test('wrong arguments of the control calls name their cause', async t => {
+  await using queue = await new JobQueue().start()
+  const calls: Array<[() => Promise<unknown>, RegExp]> = [
+    [() => queue.put('a', '', { uniqueId: 'u', debounceId: 'd' }), /choose one/],
+    [() => queue.put('a', '', { debounceId: '' }), /debounceId/],
+    [() => queue.put('a', '', { keepFailed: 0 }), /keepFailed/],
+    [() => queue.putFlow({ topic: 'a', body: '', debounceId: 'd' } as never), /debounceId/],
+    [() => queue.cancel('17' as never), /id: "17"/],
+    [() => queue.cancel({ topic: 'a' } as never), /uniqueId/],
+    [() => queue.search('a', ''), /text/],
+    [() => queue.pause(''), /topic/]
+  ]
+  for (const [call, message] of calls) await t.rejects(call(), { code: 'INVALID_ARGUMENT', message })
+  t.strictSame(await queue.allStats(), new Map())
+})
