@@ -30,7 +30,8 @@ import type { Connection } from '../cluster/connection.ts'
 import { Coordinator, coordinatorOf } from '../cluster/coordinator.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
 import { GroupSession, type MemberName, type SessionOptions, type Watched } from './group-session.ts'
-import { assignRanges } from './range-assignor.ts'
+import { assignors } from './assignors.ts'
+import { warnOnce } from '../warnings.ts'
 import { untilAborted } from '../timers.ts'
 import { deletedTopics, idsOf, type TopicIds, topicsOf } from '../cluster/topic-ids.ts'
 import { traceCommit } from '../tracing/tracing.ts'
@@ -62,7 +63,7 @@ interface Joined {
   readonly watched: Watched | undefined
 }
 
-const protocol = { type: 'consumer', assignor: 'range' }
+const protocolType = 'consumer'
 /** How often a member that waits to join checks whether the coordinator has moved. */
 const moveCheckMs = 5000
 /** The longest wait for LeaveGroup. If the request fails, the session expires by itself. */
@@ -180,30 +181,34 @@ export class GroupMember {
       rebalanceTimeoutMs,
       memberId: this.#memberId,
       groupInstanceId,
-      protocolType: protocol.type,
-      protocols: [{ name: protocol.assignor, metadata: subscriptionBytes(topics) }]
+      protocolType,
+      protocols: Array.from(assignors.keys(), name => ({ name, metadata: subscriptionBytes(topics) }))
     })
     if (joined.memberId !== '') this.#memberId = joined.memberId
     if (joined.errorCode === ErrorCode.INVALID_SESSION_TIMEOUT) {
       const allowed = "by default they allow '6s' to '30m', and a bare number means milliseconds"
       throw new BrokerError(joined.errorCode, `sessionTimeout: the brokers reject ${sessionTimeoutMs} ms; ${allowed}`)
     }
+    if (joined.errorCode === ErrorCode.INCONSISTENT_GROUP_PROTOCOL) {
+      const offered = [...assignors.keys()].join(', ')
+      throw new BrokerError(joined.errorCode, `the members of group ${groupId} share none of the assignors ${offered}`)
+    }
     this.#check(joined.errorCode)
     const isLeader = joined.leader === joined.memberId
     const { assignments, watched } = isLeader
-      ? await this.#assignPartitions(joined.members)
+      ? await this.#assignPartitions(joined)
       : { assignments: [], watched: undefined }
     const { errorCode, assignment } = await connection.request(syncGroup, 5, {
       groupId,
       generationId: joined.generationId,
       memberId: this.#memberId,
       groupInstanceId,
-      protocolType: protocol.type,
+      protocolType,
       protocolName: joined.protocolName,
       assignments
     })
     this.#check(errorCode)
-    const assigned = assignedTopics(assignment) ?? []
+    const assigned = (assignedTopics(assignment) ?? []).filter(({ topic }) => this.#isSubscribed(topic))
     return {
       generation: joined.generationId,
       topics: assigned,
@@ -212,8 +217,19 @@ export class GroupMember {
     }
   }
 
+  /** A kafkajs leader divides its own topics among all members, whatever they subscribe to. */
+  #isSubscribed (topic: string): boolean {
+    const { group, topics } = this.#options
+    if (topics.includes(topic)) return true
+    warnOnce(
+      `the leader of group ${group} assigned partitions of ${topic} to a consumer that does not read this topic, ` +
+        'so their messages wait: give all members the same topics'
+    )
+    return false
+  }
+
   async #assignPartitions (
-    members: ResponseToRead<typeof joinGroup>['members']
+    { members, protocolName }: ResponseToRead<typeof joinGroup>
   ): Promise<{ assignments: Array<{ memberId: string, assignment: Uint8Array }>, watched: Watched }> {
     const subscribers = members.map(({ memberId: id, groupInstanceId: instanceId, metadata }) => ({
       id,
@@ -222,7 +238,8 @@ export class GroupMember {
     }))
     const names = [...new Set(subscribers.flatMap(({ topics }) => topics))]
     const topics = await this.#cluster.existingTopics(names)
-    const assigned = assignRanges(subscribers, new Map(topics.map(({ name, partitions }) => [name, partitions.length])))
+    const assign = assignors.get(protocolName!)!
+    const assigned = assign(subscribers, new Map(topics.map(({ name, partitions }) => [name, partitions.length])))
     return {
       assignments: Array.from(assigned, ([memberId, topics]) => ({ memberId, assignment: assignmentBytes(topics) })),
       watched: { topics: names, partitionCount: topics.flatMap(({ partitions }) => partitions).length }

@@ -33,7 +33,7 @@ export function assignRanges (
 }
 
 /** Sorts static members first, and then by id. */
-function byName (a: Subscriber, b: Subscriber): number {
+export function byName (a: Subscriber, b: Subscriber): number {
   if ((a.instanceId === null) !== (b.instanceId === null)) return a.instanceId === null ? 1 : -1
   const [nameOfA, nameOfB] = [a.instanceId ?? a.id, b.instanceId ?? b.id]
   return nameOfA < nameOfB ? -1 : nameOfA > nameOfB ? 1 : 0
