@@ -16,5 +16,7 @@ export const isNewWarning = (key: string): boolean => warned.size < warningsMax 
 export function warnOnce (text: string, key = text): void {
   if (!isNewWarning(key)) return
   warned.add(key)
-  process.emitWarning(text, 'RingMQWarning')
+  warn(text)
 }
+
+export const warn = (text: string): void => process.emitWarning(text, 'RingMQWarning')

@@ -74,8 +74,9 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
 
   /**
    * Calls the handler for each message, up to `concurrency` at a time, until the signal is aborted, or the client or
-   * this consumer is closed. A failed message is retried, and blocks only the messages that must stay in order with it.
-   * Offsets are committed up to the first unfinished message.
+   * this consumer is closed. A failed message is retried, and blocks the messages that must stay in order with it.
+   * Offsets are committed up to the first unfinished message. About `maxMessages` after that message, its whole
+   * partition waits, even with `orderBy: 'key'`.
    *
    * @example await consumer.forEach(async ({ value }) => await sendMail(value), { concurrency: 20, orderBy: 'key' })
    */

@@ -57,6 +57,11 @@ export class OffsetProgress {
     this.#aheadMax = aheadMax
   }
 
+  /** The first unfinished message of each partition that is paused until that message is done. */
+  get pausedHeads (): TrackedMessage[] {
+    return [...this.#partitions.values()].flatMap(({ isPaused, first }) => isPaused && first ? [first] : [])
+  }
+
   add ({ messages, next }: MessageBatch): TrackedMessage[] {
     for (const { topic, partition, offset } of next) this.#partitionOf(topic, partition).end = offset
     let partition: PartitionProgress | undefined

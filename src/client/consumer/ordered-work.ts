@@ -10,6 +10,7 @@ import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
 import { OffsetProgress, type TrackedMessage } from './offset-progress.ts'
 import { FinalFailure, FailurePolicy, type FailurePolicyOptions } from './failure-policy.ts'
+import { stallCheckMs, StalledKeys } from './stalled-keys.ts'
 import { untilAborted } from '../timers.ts'
 
 export interface OrderOptions {
@@ -48,6 +49,8 @@ export class OrderedWork implements ReadingWork {
   readonly #sequences = new Map<string, Sequence>()
   /** The sequences whose next message can be started. */
   readonly #ready: Sequence[] = []
+  readonly #stalls = new StalledKeys()
+  readonly #stallChecks: NodeJS.Timeout | undefined
   #workers = 0
   /** Caches `reading.over.aborted`, because reading the signal costs more than delivering a message. */
   #isOver = false
@@ -61,6 +64,10 @@ export class OrderedWork implements ReadingWork {
     reading.over.addEventListener('abort', () => {
       this.#isOver = true
     }, { once: true })
+    if (options.orderBy === 'key') {
+      const check = (): void => this.#stalls.check(this.#progress.pausedHeads, this.#workers < options.concurrency)
+      this.#stallChecks = setInterval(check, stallCheckMs).unref()
+    }
   }
 
   async process (batch: MessageBatch): Promise<void> {
@@ -97,6 +104,7 @@ export class OrderedWork implements ReadingWork {
       try {
         await this.#work(tracked.message, context)
       } catch (error) {
+        this.#stalls.failed(tracked)
         if (!await this.#retry(tracked.message, error)) break // the reading is ending
       }
       this.#progress.done(tracked)
@@ -142,6 +150,7 @@ export class OrderedWork implements ReadingWork {
   }
 
   async finish (): Promise<void> {
+    clearInterval(this.#stallChecks)
     if (this.#workers > 0) {
       await untilAborted(
         new Promise<void>(resolve => {
