@@ -17,6 +17,11 @@ export interface RingMQOptions extends SecurityOptions {
   readonly timeoutMs?: Duration | undefined
   /** Identifies this program in requests, group member lists and tracing spans; `ringmq` by default. */
   readonly clientId?: string | undefined
+  /**
+   * The rack or zone in which this program runs. If the brokers have `enable_follower_read`, consumers and the loops of
+   * readers fetch from an in-sync replica with the same `rack`.
+   */
+  readonly rack?: string | undefined
 }
 
 const defaultPort = 9092
@@ -27,8 +32,8 @@ const defaultTimeoutMs = 30_000
  */
 const responseTimeoutMsMax = 10_000
 const timeoutMsMax = 2 ** 31 - 1
-const clientIdBytesMax = 255
-const optionNames = ['brokers', 'timeoutMs', 'clientId', 'tls', 'sasl'] as const satisfies ReadonlyArray<
+const nameBytesMax = 255
+const optionNames = ['brokers', 'timeoutMs', 'clientId', 'rack', 'tls', 'sasl'] as const satisfies ReadonlyArray<
   keyof RingMQOptions
 >
 
@@ -40,7 +45,7 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
   if ('ssl' in options) throw new RingMQError('INVALID_ARGUMENT', 'there is no option ssl; did you mean tls?')
   const problem = optionsProblem(options, optionNames)
   if (problem !== undefined) throw problem
-  const { brokers, timeoutMs: timeout = defaultTimeoutMs, clientId } = options
+  const { brokers, timeoutMs: timeout = defaultTimeoutMs, clientId, rack } = options
   const texts = typeof brokers === 'string' ? [brokers] : brokers
   const addresses = Array.isArray(texts) ? texts.flatMap(addressesIn) : []
   if (addresses.length === 0) {
@@ -50,15 +55,16 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
   if (timeoutMs === undefined || timeoutMs < 1 || timeoutMs > timeoutMsMax) {
     throw invalidArgument('timeoutMs', timeout, `${allowedDuration}; from 1 to ${timeoutMsMax} ms`)
   }
-  const isName = typeof clientId === 'string' && clientId !== '' && Buffer.byteLength(clientId) <= clientIdBytesMax
-  if (clientId !== undefined && !isName) {
-    throw invalidArgument('clientId', clientId, `a text of 1 to ${clientIdBytesMax} bytes`)
+  for (const [option, name] of Object.entries({ clientId, rack })) {
+    const isName = typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= nameBytesMax
+    if (name !== undefined && !isName) throw invalidArgument(option, name, `a text of 1 to ${nameBytesMax} bytes`)
   }
   return {
     brokers: addresses.map(addressOf),
     timeoutMs,
     responseTimeoutMs: Math.min(timeoutMs, responseTimeoutMsMax),
     clientId,
+    rack,
     tls: securityOf(options).tls,
     sasl: options.sasl
   }

@@ -65,6 +65,8 @@ export interface ClusterOptions extends SecurityOptions {
   readonly responseTimeoutMs?: number
   /** The client id that is sent with each request. */
   readonly clientId?: string | undefined
+  /** The client's rack, for reads from followers. */
+  readonly rack?: string | undefined
 }
 
 /** The maximum number of partitions in one ListOffsets request. */
@@ -79,6 +81,7 @@ export class Cluster {
   readonly timeoutMs: number
   readonly responseTimeoutMs: number
   readonly clientId: string
+  readonly rack: string | undefined
   readonly #bootstrap: readonly HostPort[]
   readonly #security: ClientSecurity
   #nodes = new Map<number, HostPort>()
@@ -96,6 +99,7 @@ export class Cluster {
     this.timeoutMs = options.timeoutMs
     this.responseTimeoutMs = options.responseTimeoutMs ?? options.timeoutMs
     this.clientId = options.clientId ?? defaultClientId
+    this.rack = options.rack
     this.#bootstrap = options.brokers
     this.#security = security ?? new ClientSecurity(securityOf(options), this.responseTimeoutMs)
   }
@@ -130,10 +134,10 @@ export class Cluster {
    * @param responseTimeoutMsMax  an upper bound for the new client's response timeout
    */
   apart (responseTimeoutMsMax = Infinity): Cluster {
-    const { timeoutMs, clientId } = this
+    const { timeoutMs, clientId, rack } = this
     const brokers = [...this.#bootstrap, ...this.#nodes.values()]
     const responseTimeoutMs = Math.min(this.responseTimeoutMs, responseTimeoutMsMax)
-    return new Cluster({ brokers, timeoutMs, clientId, responseTimeoutMs }, this.#security)
+    return new Cluster({ brokers, timeoutMs, clientId, rack, responseTimeoutMs }, this.#security)
   }
 
   /**
@@ -175,6 +179,11 @@ export class Cluster {
     this.closed.throwIfAborted()
     const { address, namedAs } = this.#addressOf(node)
     return await this.#openDedicated(address, namedAs, responseTimeoutMs)
+  }
+
+  /** Like {@link openTo}, for any broker. */
+  async openAny (): Promise<Connection> {
+    return await this.#openDedicated((await this.any()).address, undefined, this.responseTimeoutMs)
   }
 
   /**

@@ -67,6 +67,8 @@ export interface FetchedPartition {
   readonly records: Uint8Array
   /** The last stable offset for a read-committed fetch, and otherwise the high watermark. */
   readonly readableEnd: number
+  /** The follower to which the leader redirects the client, or -1. */
+  readonly readReplica: number
 }
 
 export interface FetchLimits {
@@ -75,6 +77,8 @@ export interface FetchLimits {
   readonly partitionMaxBytes: number
   /** `read-uncommitted` by default. */
   readonly isolation?: Isolation | undefined
+  /** With a rack, a follower serves the fetch, and a leader may redirect it. */
+  readonly rackId?: string
 }
 
 const none = new Uint8Array(0)
@@ -133,7 +137,8 @@ export async function fetchTopics (
     { ...limits, isolationLevel: isolationLevels[isolation], minBytes: 1, topics: requested }
   )
   const partitions = response.flatMap(({ name, topicId, partitions }) =>
-    partitions.map(({ index: partition, errorCode, records, abortedTransactions, highWatermark, lastStableOffset }) => {
+    partitions.map(fetched => {
+      const { index: partition, errorCode, records, abortedTransactions, highWatermark, lastStableOffset } = fetched
       if ((abortedTransactions?.length ?? 0) > 0) {
         throw new BrokerError(
           ErrorCode.UNSUPPORTED_VERSION,
@@ -141,7 +146,14 @@ export async function fetchTopics (
         )
       }
       const readableEnd = isolation === 'read-committed' ? lastStableOffset : highWatermark
-      return { topic: isById ? names.get(topicId)! : name, partition, errorCode, records: records ?? none, readableEnd }
+      return {
+        topic: isById ? names.get(topicId)! : name,
+        partition,
+        errorCode,
+        records: records ?? none,
+        readableEnd,
+        readReplica: fetched.preferredReadReplica
+      }
     })
   )
   return { errorCode, partitions }

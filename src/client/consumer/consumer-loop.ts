@@ -198,7 +198,13 @@ export class ConsumerLoop {
     if (starts === undefined) return
     // Fetches get their own connections, so that long polls do not block other requests.
     const cluster = this.#router.cluster.apart(fetchTimeoutMs)
-    const feedOptions = { isolation, onLoss: onError, onOutage: onError, topicIds: generation.topicIds }
+    const feedOptions = {
+      isolation,
+      onLoss: onError,
+      onOutage: onError,
+      topicIds: generation.topicIds,
+      rack: cluster.rack
+    }
     const feed = new MessageFeed(cluster, starts, feedOptions, offsets.finished)
     const [failed, interrupted] = [new AbortController(), new AbortController()]
     const context = {

@@ -7,7 +7,8 @@
  *        +-- a leader has moved ----+
  * ```
  *
- * A paused partition is left out of requests, and does not block the others.
+ * A paused partition is left out of requests, and does not block the others. With a rack, a follower may take the
+ * leader's place; see `follower-reads.ts`.
  */
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
@@ -20,6 +21,7 @@ import { ConnectionError } from '../errors/connection-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { type DamagedBatch, endOf, messagesIn, type ReceivedMessage } from './fetched-messages.ts'
+import { FollowerReads } from './follower-reads.ts'
 import { isOutage } from '../consumer/failure-policy.ts'
 import { idOf, type TopicIds } from '../cluster/topic-ids.ts'
 import { type FetchedPartition, fetchTopics } from '../cluster/wire.ts'
@@ -41,7 +43,7 @@ export interface Source extends AssignedPartition {
   isPaused: boolean
   /** The total size of the partition's buffered chunks. */
   bytes: number
-  leader: Leader | undefined
+  broker: Broker | undefined
   /** When the partition's current run of failures began. */
   failingSinceMs: number | undefined
   /** Consecutive failures, for the back-off. */
@@ -53,10 +55,11 @@ export interface Source extends AssignedPartition {
   atEndMs: number
 }
 
-interface Leader {
+/** A broker that partitions are fetched from. */
+interface Broker {
   readonly node: number
   /**
-   * The leader's partitions, in the order in which they are requested. Only the first partition with data in a response
+   * The broker's partitions, in the order in which they are requested. Only the first partition with data in a response
    * may exceed the size limit. So one that returns data moves to the end, and each gets its turn to be first.
    */
   readonly sources: Set<Source>
@@ -91,6 +94,8 @@ export interface FetcherOptions {
   readonly onOutage?: ((error: unknown) => void) | undefined
   /** The ids of the topics that the offsets belong to. A recreated topic is not read, and causes a fatal error. */
   readonly topicIds?: TopicIds | undefined
+  /** Allows reads from followers in this rack. */
+  readonly rack?: string | undefined
 }
 
 /** The special timestamps of ListOffsets. */
@@ -123,11 +128,12 @@ export class PartitionFetcher {
   readonly #options: FetcherOptions
   /** The partitions, keyed by `TOPIC/PARTITION`. */
   readonly #sources = new Map<string, Source>()
-  readonly #leaders = new Map<number, Leader>()
+  readonly #brokers = new Map<number, Broker>()
   readonly #topics = new Map<string, TopicInfo>()
   /** The partitions whose leader must be looked up. */
   readonly #leaderless = new Set<Source>()
   readonly #absent = new Set<string>()
+  readonly #followers: FollowerReads | undefined
   #isFinding = false
   #reportedAtMs = -Infinity
   /** The buffered chunks, in order of arrival. */
@@ -140,6 +146,7 @@ export class PartitionFetcher {
   constructor (cluster: Cluster, starts: readonly PartitionStart[], options: FetcherOptions) {
     this.#cluster = cluster
     this.#options = options
+    if (options.rack !== undefined) this.#followers = new FollowerReads(cluster, options.rack, options.isolation)
     for (const start of starts) this.#add(start)
     this.#findLeaders()
   }
@@ -164,7 +171,7 @@ export class PartitionFetcher {
       next: from,
       isPaused: false,
       bytes: 0,
-      leader: undefined,
+      broker: undefined,
       failingSinceMs: undefined,
       failures: 0,
       atEndMs: systemClock.wallMs()
@@ -177,14 +184,14 @@ export class PartitionFetcher {
     const source = this.#sources.get(nameOf(partition))!
     source.isPaused = true
     // A paused partition's chunks no longer count against the read-ahead limit, so others may now be fetched.
-    if (source.leader !== undefined) this.#readFrom(source.leader)
+    if (source.broker !== undefined) this.#readFrom(source.broker)
   }
 
   resume (partition: AssignedPartition): void {
     const source = this.#sources.get(nameOf(partition))!
     source.isPaused = false
     this.#wake()
-    if (source.leader !== undefined) this.#readFrom(source.leader)
+    if (source.broker !== undefined) this.#readFrom(source.broker)
   }
 
   /**
@@ -201,7 +208,7 @@ export class PartitionFetcher {
     const { source, bytes } = chunk
     this.#chunks.splice(this.#chunks.indexOf(chunk), 1)
     source.bytes -= bytes.length
-    if (source.leader !== undefined) this.#readFrom(source.leader)
+    if (source.broker !== undefined) this.#readFrom(source.broker)
   }
 
   /** Resolves when a chunk or an error may be available, or when the signal is aborted. */
@@ -251,7 +258,7 @@ export class PartitionFetcher {
         for (const topic of topics) this.#learn(topic)
         const found = new Set(topics.map(({ name }) => name))
         for (const source of this.#leaderless) if (found.has(source.topic)) this.#attach(source)
-        for (const leader of this.#leaders.values()) this.#readFrom(leader)
+        for (const broker of this.#brokers.values()) this.#readFrom(broker)
         for (const name of names) this.#noteAbsence(name, !found.has(name))
         if (this.#leaderless.size > 0) await setTimeout(found.size > 0 ? this.#backOffMs() : absencePauseMs)
       }
@@ -326,11 +333,17 @@ export class PartitionFetcher {
         )
       )
     }
-    let leader = this.#leaders.get(node)
-    if (leader === undefined) this.#leaders.set(node, leader = { node, sources: new Set(), isRequested: false })
+    this.#moveTo(node, source, false)
+  }
+
+  #moveTo (node: number, source: Source, isRedirected: boolean): void {
+    this.#followers?.moved(source, isRedirected)
+    source.broker?.sources.delete(source)
+    let broker = this.#brokers.get(node)
+    if (broker === undefined) this.#brokers.set(node, broker = { node, sources: new Set(), isRequested: false })
     this.#leaderless.delete(source)
-    leader.sources.add(source)
-    source.leader = leader
+    broker.sources.add(source)
+    source.broker = broker
   }
 
   /**
@@ -342,32 +355,36 @@ export class PartitionFetcher {
     source.failingSinceMs ??= nowMs
     if (nowMs - source.failingSinceMs > this.#cluster.timeoutMs) this.#reportOutage(error)
     source.failures++
-    source.leader?.sources.delete(source)
-    source.leader = undefined
+    this.#release(source)
+  }
+
+  #release (source: Source): void {
+    source.broker?.sources.delete(source)
+    source.broker = undefined
     this.#leaderless.add(source)
   }
 
-  async #readFrom (leader: Leader): Promise<void> {
-    if (leader.isRequested) return
-    leader.isRequested = true
+  async #readFrom (broker: Broker): Promise<void> {
+    if (broker.isRequested) return
+    broker.isRequested = true
     try {
-      for (let wanted = this.#fetchableOf(leader); wanted.length > 0; wanted = this.#fetchableOf(leader)) {
-        await this.#fetch(leader, wanted)
+      for (let wanted = this.#fetchableOf(broker); wanted.length > 0; wanted = this.#fetchableOf(broker)) {
+        await this.#fetch(broker, wanted)
       }
     } catch (error) {
       this.fail(error)
     } finally {
-      leader.isRequested = false
+      broker.isRequested = false
     }
   }
 
-  #fetchableOf ({ sources }: Leader): Source[] {
+  #fetchableOf ({ sources }: Broker): Source[] {
     if (this.#isClosed || this.#failure !== undefined) return []
     const wanted = [...sources].filter(({ isPaused, next, end }) => !isPaused && (next === undefined || next < end))
     return wanted.reduce((sum, { bytes }) => sum + bytes, 0) < aheadBytesMax ? wanted : []
   }
 
-  async #fetch (leader: Leader, wanted: readonly Source[]): Promise<void> {
+  async #fetch (broker: Broker, wanted: readonly Source[]): Promise<void> {
     try {
       await this.#locate(wanted)
       const positions = wanted.map(source => ({ source, partition: source.partition, offset: source.next! }))
@@ -375,16 +392,17 @@ export class PartitionFetcher {
         partBytesMax,
         Math.max(partBytesMin, Math.floor(sharedBytes / this.#sources.size))
       )
-      const waitMs = wanted.length < leader.sources.size ? pausedWaitMs : maxWaitMs
+      const waitMs = wanted.length < broker.sources.size ? pausedWaitMs : maxWaitMs
       const limits = {
         maxWaitMs: Math.min(waitMs, this.#cluster.timeoutMs / 2),
         maxBytes: responseBytesMax,
         partitionMaxBytes,
-        isolation: this.#options.isolation
+        isolation: this.#options.isolation,
+        rackId: this.#followers?.beginFetch(wanted) ?? ''
       }
       const sentAtMs = systemClock.wallMs()
       const { errorCode, partitions } = await fetchTopics(
-        await this.#cluster.to(leader.node),
+        await this.#cluster.to(broker.node),
         Map.groupBy(positions, ({ source }) => source.topic),
         limits,
         this.#options.topicIds
@@ -392,15 +410,33 @@ export class PartitionFetcher {
       check(errorCode)
       for (const response of partitions) {
         const source = this.#sources.get(nameOf(response))
-        if (source === undefined) continue
+        if (source === undefined || this.#reroutes(source, broker, response)) continue
         const hasEnded = source.end !== Infinity && await this.#endsEarly(source, response)
         this.#take(source, response, sentAtMs, hasEnded)
       }
     } catch (error) {
-      if (!(error instanceof RingMQError) || !error.canRetry) throw error
-      for (const source of wanted) this.#detach(source, error)
+      if (!(error instanceof RingMQError)) throw error
+      for (const source of wanted.filter(source => source.broker === broker)) {
+        if (this.#followers?.isRedirected(source)) this.#release(source)
+        else if (error.canRetry) this.#detach(source, error)
+        else throw error
+      }
     }
+    if (this.#followers !== undefined) { for (const other of this.#brokers.values()) this.#readFrom(other) }
     if (this.#leaderless.size > 0) setTimeout(this.#backOffMs()).then(async () => await this.#findLeaders())
+  }
+
+  /** Moves a partition to a follower or back to its leader if the response calls for it, and returns whether it did. */
+  #reroutes (source: Source, { node }: Broker, { errorCode, readReplica, readableEnd }: FetchedPartition): boolean {
+    const followers = this.#followers
+    if (followers === undefined) return false
+    // Only the leader's errors count. A follower may lack offsets that the leader still has.
+    const returns = errorCode === ErrorCode.NONE
+      ? followers.isOutdated(source, node, readableEnd)
+      : followers.isRedirected(source)
+    if (returns) this.#release(source)
+    else if (readReplica >= 0) this.#moveTo(readReplica, source, true)
+    return returns || readReplica >= 0
   }
 
   /**
@@ -439,8 +475,8 @@ export class PartitionFetcher {
     const bytes = records.length < records.buffer.byteLength / 4 ? Buffer.from(records) : records
     source.next = end
     source.bytes += bytes.length
-    source.leader?.sources.delete(source)
-    source.leader?.sources.add(source)
+    source.broker?.sources.delete(source)
+    source.broker?.sources.add(source)
     this.#chunks.push({
       source,
       offset,

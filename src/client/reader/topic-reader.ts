@@ -17,6 +17,8 @@ export interface ReadPosition {
 }
 
 export interface ReadOptions {
+  /** Allows reads from followers in this rack. */
+  readonly rack?: string | undefined
   /**
    * How often to check for added partitions and read them too, for callers that read the whole topic. By default there
    * is no check.
@@ -35,13 +37,13 @@ export async function* readBatches (
   topic: string,
   positions: readonly ReadPosition[],
   signal: AbortSignal,
-  { growthMs = Infinity, isolation = 'read-uncommitted' }: ReadOptions = {}
+  { growthMs = Infinity, isolation = 'read-uncommitted', rack }: ReadOptions = {}
 ): AsyncGenerator<FetchedBatches> {
   const wanted = positions.filter(({ offset, end }) => offset < end)
   const fetcher = new PartitionFetcher(
     cluster,
     wanted.map(({ partition, offset, end }) => ({ topic, partition, from: offset, end })),
-    { isolation }
+    { isolation, rack }
   )
   let open = wanted.length
   let partitionCount = positions.length

@@ -89,7 +89,7 @@ export class TopicReading {
       const feed = new MessageFeed(
         cluster,
         Array.from(this.#offsets, ([partition, from]) => ({ topic, partition, from })),
-        { isolation, onOutage: onError }
+        { isolation, onOutage: onError, rack: cluster.rack }
       )
       for (const partition of this.#paused) feed.pause({ topic, partition })
       this.#open = { feed, cluster }

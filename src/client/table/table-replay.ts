@@ -95,6 +95,7 @@ export class TableReplay {
     this.#topic = topic
     this.#tombstoneMs = tombstoneMs
     this.#cluster = cluster.apart(fetchTimeoutMs)
+    // It names no rack, because only the leader's end offset proves that no tombstone was missed.
     this.#fetcher = new PartitionFetcher(this.#cluster, [], {
       isolation: 'read-committed',
       onOutage: onError,

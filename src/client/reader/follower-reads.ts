@@ -1,0 +1,95 @@
+/**
+ * Decides when a partition is read from a follower (KIP-392). A fetch names the client's rack, and the leader redirects
+ * it to an in-sync replica there.
+ *
+ * | event | how the client notices | the partition is then read from |
+ * |---|---|---|
+ * | the follower dies, freezes, or loses the replica or the offset | the fetch fails | the leader, for a minute |
+ * | the follower lags | its end is below the leader's end at an earlier check | the leader, for a minute |
+ * | the leader is deposed, and keeps serving as a follower | a check finds another leader | that leader's choice |
+ *
+ * The checks are needed because a follower that lags looks like a partition without new messages.
+ */
+import { systemClock } from '../../base/clock.ts'
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import type { Isolation } from '../cluster/isolation.ts'
+import type { AssignedPartition } from '../consumer/assignment.ts'
+
+const checkMs = 2500
+const stayAtLeaderMs = 60_000
+/** The special timestamp of ListOffsets. */
+const endOffset = -1
+
+interface Route {
+  readonly isRedirected: boolean
+  /** Until this time, fetches name no rack. A leader that redirects returns no records, so it must not be asked to. */
+  readonly staysUntilMs: number
+  /** The leader and its end offset at the last check. */
+  leader?: number
+  leaderEnd?: number | undefined
+  /** The leader's end offset at the check before, which the follower must have reached by now. */
+  dueEnd?: number | undefined
+}
+
+export class FollowerReads {
+  readonly #cluster: Cluster
+  readonly #rack: string
+  readonly #isolation: Isolation
+  /** A move replaces the partition's route, so that a check in flight cannot apply to the new broker. */
+  readonly #routes = new Map<AssignedPartition, Route>()
+  #checkAtMs = systemClock.monotonicMs() + checkMs
+
+  constructor (cluster: Cluster, rack: string, isolation: Isolation) {
+    this.#cluster = cluster
+    this.#rack = rack
+    this.#isolation = isolation
+  }
+
+  /** Returns the rack to name in a fetch of these partitions, or '' for none. It also starts a check that is due. */
+  beginFetch (partitions: readonly AssignedPartition[]): string {
+    const nowMs = systemClock.monotonicMs()
+    if (nowMs >= this.#checkAtMs) this.#check()
+    const routes = partitions.map(partition => this.#routes.get(partition)!)
+    const isNamed = routes.some(route => route.isRedirected) || routes.every(route => route.staysUntilMs <= nowMs)
+    return isNamed ? this.#rack : ''
+  }
+
+  isRedirected (partition: AssignedPartition): boolean {
+    return this.#routes.get(partition)!.isRedirected
+  }
+
+  /** Notes that the partition is read from another broker now: a follower, or else its leader. */
+  moved (partition: AssignedPartition, isRedirected: boolean): void {
+    const before = this.#routes.get(partition)
+    const staysUntilMs = before?.isRedirected ? systemClock.monotonicMs() + stayAtLeaderMs : before?.staysUntilMs ?? 0
+    this.#routes.set(partition, { isRedirected, staysUntilMs })
+  }
+
+  /** Whether the broker that has reported this end offset is a follower that lags, or a former leader. */
+  isOutdated (partition: AssignedPartition, node: number, readableEnd: number): boolean {
+    const { isRedirected, leader = node, dueEnd = 0 } = this.#routes.get(partition)!
+    return isRedirected ? readableEnd < dueEnd : leader !== node
+  }
+
+  /** A failed check is ignored, because without a leader there is no better broker to read from. */
+  async #check (): Promise<void> {
+    this.#checkAtMs = Infinity
+    for (const route of this.#routes.values()) route.dueEnd = route.leaderEnd
+    const byTopic = Map.groupBy(this.#routes, ([{ topic }]) => topic)
+    const topics = await this.#cluster.existingTopics([...byTopic.keys()]).catch(() => [])
+    await Promise.allSettled(topics.map(async topic => await this.#checkTopic(topic, byTopic.get(topic.name)!)))
+    this.#checkAtMs = systemClock.monotonicMs() + checkMs
+  }
+
+  async #checkTopic (topic: TopicInfo, routes: ReadonlyArray<[AssignedPartition, Route]>): Promise<void> {
+    const redirected = new Map<number, Route>()
+    for (const [{ partition }, route] of routes) {
+      const leader = topic.partitions[partition]?.leader ?? -1
+      if (leader < 0) continue
+      route.leader = leader
+      if (route.isRedirected) redirected.set(partition, route)
+    }
+    const ends = await this.#cluster.offsetsAt(topic, [...redirected.keys()], endOffset, this.#isolation)
+    for (const [partition, route] of redirected) route.leaderEnd = ends.get(partition)
+  }
+}
