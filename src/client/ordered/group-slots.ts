@@ -2,15 +2,19 @@
  * Maps message groups to partitions. A group's name hashes to a slot, and the cluster assigns each slot to a partition.
  * A cached slot resolves synchronously. The others are looked up with one request per topic and turn of the event loop.
  * Messages that wait for a slot stay in order and do not block other slots, so groups that have had messages before
- * keep working while the cluster has no active controller.
+ * keep working while the cluster has no active controller. The others each wait for `timeoutMs`. There is no fallback
+ * to a hash, because a producer that reaches the controller could give the same group another partition.
  *
  * After an operator has released the slots, partitions reject batches that name the cached generation. All messages of
  * the topic then wait until none is in flight, and the rejected ones are routed again ahead of the later ones.
  */
+import { systemClock } from '../../base/clock.ts'
 import { slotCount, slotOf, slotPartitionsMax } from '../../base/domain/message-slots.ts'
 import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
-import { checkTopic } from '../errors/broker-error.ts'
-import { retrying } from '../deadlines.ts'
+import type { Connection } from '../cluster/connection.ts'
+import { BrokerError, checkTopic } from '../errors/broker-error.ts'
+import { ClosedError } from '../errors/connection-error.ts'
+import { fillingShare, hasTimeToRetry, inTimeFor, isRetriable, type Outage, retrying } from '../deadlines.ts'
 import { requestExtension, orderedMessages } from '../cluster/extension-apis.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 
@@ -20,6 +24,10 @@ export interface Waiter {
   readonly ordinal: number
   found(partition: number): void
   failed(error: unknown): void
+}
+
+interface TimedWaiter extends Waiter {
+  readonly deadlineMs: number
 }
 
 export interface TopicSlots {
@@ -32,7 +40,7 @@ export interface TopicSlots {
    * The messages that wait for each slot's partition, in call order. The client's memory limit for calls in flight
    * bounds their number.
    */
-  readonly waiting: Map<number, Waiter[]>
+  readonly waiting: Map<number, TimedWaiter[]>
   /** The slots to include in the next request. */
   toRequest: number[]
   /** The generation of the oldest cached slot. While none is cached, it is the lowest one that is acceptable. */
@@ -51,6 +59,9 @@ export class GroupSlots {
   readonly #router: TopicRouter
   /** The cached slots by topic name, oldest first. */
   readonly #topics = new Map<string, TopicSlots>()
+  /** Lookups have their own connection, because one that waits for the controller would hold up all sends behind it. */
+  #connection: Connection | undefined
+  #opening: Promise<Connection> | undefined
 
   constructor (router: TopicRouter) {
     this.#router = router
@@ -78,7 +89,8 @@ export class GroupSlots {
   }
 
   /** Queues a waiter for the partition of a group that {@link place} could not resolve. */
-  await (topic: string, messageGroup: string, waiter: Waiter): void {
+  await (topic: string, messageGroup: string, given: Waiter): void {
+    const waiter = { ...given, deadlineMs: systemClock.monotonicMs() + this.#router.cluster.timeoutMs }
     const slots = this.#of(topic)
     const slot = slotOf(messageGroup)
     const others = slots.waiting.get(slot)
@@ -118,20 +130,23 @@ export class GroupSlots {
   #requestSoon (slots: TopicSlots): void {
     setImmediate(() => {
       // Errors are passed to the waiters.
-      if (slots.cache !== 'stale' && slots.toRequest.length > 0) this.#request(slots).catch(() => {})
+      if (slots.cache !== 'stale' && slots.toRequest.length > 0) {
+        this.#request(slots, slots.toRequest.splice(0)).catch(() => {})
+      }
     })
   }
 
-  async #request (slots: TopicSlots): Promise<void> {
-    const requested = slots.toRequest
-    slots.toRequest = []
+  async #request (slots: TopicSlots, requested: readonly number[], outage?: Outage): Promise<void> {
     const take = (slot: number): readonly Waiter[] => {
       const waiters = slots.waiting.get(slot)!
       slots.waiting.delete(slot)
       return waiters.sort((a, b) => a.ordinal - b.ordinal)
     }
     try {
-      const { id, generation, partitions } = await this.#partitionsOf(slots, requested)
+      // The first refusal for lack of a controller ends the retries, so that the assigned slots can go ahead.
+      const canRetry = (error: unknown): boolean =>
+        isRetriable(error) && (outage !== undefined || !lacksController(error))
+      const { id, generation, partitions } = await this.#partitionsOf(slots, requested, canRetry, outage)
       if (slots.cache === 'stale' || (slots.id === id && generation < slots.generation)) {
         slots.toRequest.push(...requested)
         return this.#requestSoon(slots)
@@ -145,29 +160,66 @@ export class GroupSlots {
         for (const waiter of take(slot)) waiter.found(partitions[i]!)
       }
     } catch (error) {
-      for (const slot of requested) for (const waiter of take(slot)) waiter.failed(error)
+      if (isRetriable(error) && !(error instanceof ClosedError)) this.#requestAgain(slots, requested, error)
+      else for (const slot of requested) for (const waiter of take(slot)) waiter.failed(error)
     }
+  }
+
+  /** Fails the messages whose time is up, and keeps asking for the slots of those that were sent later. */
+  async #requestAgain (slots: TopicSlots, requested: readonly number[], failure: unknown): Promise<void> {
+    const sharedMs = fillingShare * this.#router.cluster.timeoutMs
+    for (const slot of requested) {
+      const waiters = slots.waiting.get(slot)!
+      const expired = waiters.findLastIndex(({ deadlineMs }) => !hasTimeToRetry(deadlineMs - sharedMs)) + 1
+      for (const waiter of waiters.splice(0, expired)) waiter.failed(failure)
+      if (waiters.length === 0) slots.waiting.delete(slot)
+    }
+    const left = requested.filter(slot => slots.waiting.has(slot))
+    const outage = { failure, deadlineMs: Math.min(...left.map(slot => slots.waiting.get(slot)![0]!.deadlineMs)) }
+    // A broker serves assigned slots by itself, but not in one request with others. The whole table tells them apart.
+    const table = left.length > 1 && lacksController(failure)
+      ? await inTimeFor(outage)(this.#partitionsOf(slots, [], () => false)).catch(() => undefined)
+      : undefined
+    for (const part of Map.groupBy(left, slot => table?.partitions[slot] === -1).values()) {
+      this.#request(slots, part, outage).catch(() => {})
+    }
+  }
+
+  async #connect (): Promise<Connection> {
+    if (this.#connection?.isOpen) return this.#connection
+    this.#opening ??= this.#router.cluster.openAny().finally(() => {
+      this.#opening = undefined
+    })
+    this.#connection = await this.#opening
+    return this.#connection
   }
 
   async #partitionsOf (
     { name, generation: generationMin }: TopicSlots,
-    slots: readonly number[]
+    slots: readonly number[],
+    canRetry: (error: unknown) => boolean,
+    outage?: Outage
   ): Promise<{ readonly id: string, readonly generation: number, readonly partitions: readonly number[] }> {
     const { cluster } = this.#router
     let isAgain = false
-    return await retrying(cluster.timeoutMs, async inTime => {
-      // A retry refreshes the topic id, because the topic may have been recreated.
-      const { id } = (isAgain ? undefined : this.#router.get(name)) ??
-        await inTime(this.#router.findFor('Write', name, true))
-      isAgain = true
-      const connection = await inTime(cluster.any())
-      const request = { topicId: id.replaceAll('-', ''), slots, generationMin }
-      const { errorCode, errorMessage, generation, partitions } = await inTime(
-        requestExtension(connection, orderedSlots, request, orderedMessages)
-      )
-      checkTopic(name, errorCode, errorMessage, 'Write', this.#router.cluster.username)
-      return { id, generation, partitions }
-    })
+    return await retrying(
+      cluster.timeoutMs,
+      async inTime => {
+        // A retry refreshes the topic id, because the topic may have been recreated.
+        const { id } = (isAgain ? undefined : this.#router.get(name)) ??
+          await inTime(this.#router.findFor('Write', name, true))
+        isAgain = true
+        const connection = await inTime(this.#connect())
+        const request = { topicId: id.replaceAll('-', ''), slots, generationMin }
+        const { errorCode, errorMessage, generation, partitions } = await inTime(
+          requestExtension(connection, orderedSlots, request, orderedMessages)
+        )
+        checkTopic(name, errorCode, errorMessage, 'Write', this.#router.cluster.username)
+        return { id, generation, partitions }
+      },
+      canRetry,
+      outage
+    )
   }
 
   #of (name: string): TopicSlots {
@@ -194,3 +246,5 @@ export class GroupSlots {
     return slots
   }
 }
+
+const lacksController = (error: unknown): boolean => error instanceof BrokerError && error.code === 'NOT_CONTROLLER'
