@@ -19,9 +19,7 @@ function storeOrder (item) {
 const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'] })
 const topic = 'outbox-orders'
 // The broker stores a message once, however often it comes with the same id.
-await client.admin().createTopic({ name: topic, config: { 'ringmq.dedup': 'id' } }).catch(error => {
-  if (error.code !== 'TOPIC_ALREADY_EXISTS') throw error
-})
+await client.admin().ensureTopic({ name: topic, config: { 'ringmq.dedup': 'id' } })
 
 /** Rows are deleted when their messages are stored. If the program fails in between, they are sent again. */
 async function relay ({ fails = false } = {}) {

@@ -8,9 +8,7 @@ const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:90
 
 const topics = { lines: {}, words: {}, 'word-counts': { 'cleanup.policy': 'compact' } }
 for (const [topic, config] of Object.entries(topics)) {
-  await client.admin().createTopic({ name: topic, partitions: 4, config }).catch(error => {
-    if (error.code !== 'TOPIC_ALREADY_EXISTS') throw error
-  })
+  await client.admin().ensureTopic({ name: topic, partitions: 4, config })
 }
 
 // Each word becomes a key, so all its occurrences reach one partition, and only one instance at a time counts it.

@@ -21,6 +21,7 @@ const expected: Readonly<Record<string, RegExp>> = {
   'delayed-headers.mjs': /^now\nin one second\nin two seconds\n$/,
   'delayed-test.mjs': /^delivered after 40 days\n$/,
   'exactly-once.mjs': /^the printer is on fire: again\ninvoice for a lamp\ninvoice for a book\ninvoice for a chair\n$/,
+  'from-kafkajs.mjs': /^(instance [12] now uses the SDK\n){2}\d+ orders were sent, and 0 were lost\n$/,
   'high-performance.mjs': /^200000 messages in [\d.]+ s: \d+ a second\n$/,
   'jobs-basic.mjs': /^3: for the boss\n2: daily\n1: monthly\n$/,
   'jobs-broker.mjs': /^true\norder 17: pack one lamp\norder 18: pack one book\n$/,

@@ -3,9 +3,10 @@ import type { Silence } from '../../base/domain/alert.ts'
 import { leadingBroker } from '../../base/domain/thread-node.ts'
 import { withoutUnit } from '../../base/config/topic-config.ts'
 import { optionsProblem, requireObject, topicProblem } from '../arguments.ts'
-import type { PartitionInfo } from '../cluster/cluster.ts'
+import type { Cluster, PartitionInfo } from '../cluster/cluster.ts'
+import { BrokerError } from '../errors/broker-error.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
-import { retrying } from '../deadlines.ts'
+import { isRetriable, retrying } from '../deadlines.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { Acl, AclFilter } from './acls.ts'
 import type { Group, GroupOffset, GroupSummary } from './group-admin.ts'
@@ -16,7 +17,7 @@ import type { Quota, QuotaChanges, QuotaEntity } from './quotas.ts'
 import type { SecurityAdmin, UserOptions, UserSummary } from './security-admin.ts'
 import { warnOnce } from '../warnings.ts'
 
-/** A topic to create with `admin.createTopic`. */
+/** A topic to create with `admin.createTopic` or `admin.ensureTopic`. */
 export interface NewTopic {
   readonly name: string
   /** The number of partitions; the broker's `num_partitions` by default. */
@@ -73,24 +74,36 @@ export class Admin {
   /**
    * Creates a topic, and resolves when all its partitions have leaders.
    *
+   * @throws RingMQError  TOPIC_ALREADY_EXISTS; a program that starts more than once uses {@link ensureTopic}
    * @example await client.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
    */
   async createTopic (topic: NewTopic): Promise<void> {
-    requireObject('topic', topic, "{ name: 'orders', partitions: 3 }")
-    const problem = optionsProblem(topic, topicOptions) ?? topicProblem(topic.name)
-    if (problem !== undefined) throw problem
-    const { name, partitions = -1, replicas = -1, config = {} } = topic
-    for (const [what, count] of Object.entries({ partitions, replicas })) {
-      if (count !== -1 && !isCount(count)) throw invalidArgument(what, count, 'a whole number from 1 on')
-    }
+    const create = creationOf(topic)
     await this.#run(async ({ router: { cluster } }) => {
-      await cluster.createTopic(
-        name,
-        partitions,
-        replicas,
-        Object.entries(config).map(([name, value]) => setting(name, value))
-      )
-      await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topic(name)))
+      await create(cluster)
+      await untilLed(cluster, topic.name)
+    })
+  }
+
+  /**
+   * Creates a topic if it is missing, so every instance of a program may call this when it starts. An existing topic
+   * keeps its partitions, replicas and settings, and needs no right to create it.
+   *
+   * @returns whether this call created the topic; false also if a retry found it created already
+   * @example await client.admin().ensureTopic({ name: 'orders', partitions: 3 })
+   */
+  async ensureTopic (topic: NewTopic): Promise<boolean> {
+    const create = creationOf(topic)
+    return await this.#admit(async ({ router: { cluster } }) => {
+      let wasMissing = false
+      const isCreated = await retrying(cluster.timeoutMs, async inTime => {
+        if ((await inTime(cluster.existingTopics([topic.name]))).length > 0) return false
+        wasMissing = true
+        await inTime(create(cluster))
+        return true
+      }, error => isRetriable(error) || (error instanceof BrokerError && error.code === 'TOPIC_ALREADY_EXISTS'))
+      if (wasMissing) await untilLed(cluster, topic.name)
+      return isCreated
     })
   }
 
@@ -368,6 +381,23 @@ export class Admin {
 
 async function monitorOf ({ router }: OpenClient): Promise<MonitorAdmin> {
   return new (await import('./monitor-admin.ts')).MonitorAdmin(router.cluster)
+}
+
+/** Validates a new topic, and returns the function that creates it. */
+function creationOf (topic: NewTopic): (cluster: Cluster) => Promise<void> {
+  requireObject('topic', topic, "{ name: 'orders', partitions: 3 }")
+  const problem = optionsProblem(topic, topicOptions) ?? topicProblem(topic.name)
+  if (problem !== undefined) throw problem
+  const { name, partitions = -1, replicas = -1, config = {} } = topic
+  for (const [what, count] of Object.entries({ partitions, replicas })) {
+    if (count !== -1 && !isCount(count)) throw invalidArgument(what, count, 'a whole number from 1 on')
+  }
+  const settings = Object.entries(config).map(([name, value]) => setting(name, value))
+  return async cluster => await cluster.createTopic(name, partitions, replicas, settings)
+}
+
+async function untilLed (cluster: Cluster, topic: string): Promise<void> {
+  await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topic(topic)))
 }
 
 function requireTopic (name: string): void {

@@ -1,4 +1,4 @@
-/** Measures a group's lag in each partition, both in messages and as the age of the first unread message. */
+/** Measures a group's lag in each partition, both in offsets and as the age of the first unread message. */
 import { BrokerError } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
