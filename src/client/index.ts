@@ -43,6 +43,7 @@ export type { PortionContext, PortionWorker } from './consumer/batch-work.ts'
 export type { ConsumedMessage, NextOffset } from './consumer/consumed-message.ts'
 export type { DelayConditions } from './delayed/delay-conditions.ts'
 export type {
+  DelayedContent,
   DelayedMessage,
   DelayedOutcome,
   DelayedStats,
@@ -67,7 +68,8 @@ export type {
   DelayLevel,
   DelayOptions,
   ListOptions,
-  ListSchedulesOptions
+  ListSchedulesOptions,
+  QueryOptions
 } from './delayed/delayed-producer.ts'
 export type { ScheduleTiming } from './schedule-timing.ts'
 export type { Schedule, ScheduleName, ScheduleTick } from './schedules/schedule.ts'

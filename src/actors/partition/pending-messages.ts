@@ -19,6 +19,8 @@ export interface PendingCommand extends Request {
   readonly action: 'query' | 'cancel' | 'reschedule' | 'release' | 'commit' | 'roll-back'
   /** `dueMs` is in milliseconds since 1970, and applies only to `reschedule`. */
   readonly messages: ReadonlyArray<PendingName & { readonly dueMs?: number }>
+  /** Whether a query also returns keys, values and headers. */
+  readonly withContent?: boolean
 }
 
 export interface PendingMessage {
@@ -41,6 +43,9 @@ export interface PendingMessage {
   readonly releases?: string
   /** Whether a signal names the message, and cannot be resolved until a transaction ends. */
   readonly awaitsTransaction?: boolean
+  /** After a query `withContent`, a batch with the message as its only record, or else the reason for its absence. */
+  readonly content?: Uint8Array
+  readonly contentError?: number
 }
 
 export interface PendingReply extends Reply {

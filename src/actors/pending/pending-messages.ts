@@ -24,6 +24,7 @@ import {
 } from '../partition/messages.ts'
 import type { WheelDue } from '../timing-wheel/messages.ts'
 import { Alarms } from './alarms.ts'
+import { Contents, type ContentsRead } from './contents.ts'
 import {
   Deliveries,
   type DeliveriesOptions,
@@ -51,6 +52,7 @@ export type PendingEvent =
   PendingDeliver |
   PendingAgain |
   HalfBodiesRead |
+  ContentsRead |
   PendingSpaceRead |
   WheelDue
 
@@ -84,6 +86,7 @@ export class PendingMessages extends Pending {
   readonly #intake: Intake
   readonly #deliveries: Deliveries
   readonly #queries: Queries
+  readonly #contents: Contents
   readonly #halves: HalfMessages
   readonly #alarms: Alarms
   readonly #signals: Signals
@@ -107,7 +110,8 @@ export class PendingMessages extends Pending {
     this.#deliveries = new Deliveries(options, this.busy, this.space, this.#signals)
     this.#halves = new HalfMessages(options, this.busy)
     this.#alarms = new Alarms(options.wheel, () => this.store!.rows)
-    this.#queries = new Queries(options.replica, this.busy, this.#signals, options.limits, row => {
+    this.#contents = new Contents(options.replica, options.reads, () => this.store!)
+    this.#queries = new Queries(options.replica, this.busy, this.#signals, this.#contents, options.limits, row => {
       // The row's next check may still be registered with the wheel.
       this.#alarms.outdated()
       this.#deliveries.commit(row)
@@ -179,6 +183,9 @@ export class PendingMessages extends Pending {
         break
       case 'half-bodies-read':
         if (this.isReady) this.#halves.bodiesRead(message, store!, this.dateMs(now), out)
+        break
+      case 'pending-contents-read':
+        this.#contents.bodiesRead(message, out)
         break
       case 'pending-retry':
         if (this.isReady && message.term === this.term) this.#retry(message.rows)

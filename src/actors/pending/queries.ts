@@ -34,6 +34,7 @@ import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from './busy-rows.ts'
+import type { Contents } from './contents.ts'
 import type { IntakeLimits } from './intake.ts'
 import { describeGone, describeRow, statusOf } from './describe-row.ts'
 import type { Signals } from './signals.ts'
@@ -73,6 +74,7 @@ export class Queries {
   readonly #limits: () => Pick<IntakeLimits, 'delayMsMax'>
   readonly #deliver: (row: number) => void
   readonly #signals: Signals
+  readonly #contents: Contents
   /** The time of the last turn that served requests. */
   #time!: TurnTime
   readonly #waiting: ReadIndexQueue<PendingRequest>
@@ -86,6 +88,7 @@ export class Queries {
     replica: PendingReplica,
     busy: BusyRows,
     signals: Signals,
+    contents: Contents,
     limits: () => Pick<IntakeLimits, 'delayMsMax'>,
     deliver: (row: number) => void
   ) {
@@ -94,6 +97,7 @@ export class Queries {
     this.#waiting = new ReadIndexQueue(replica, queriesMax)
     this.#busy = busy
     this.#signals = signals
+    this.#contents = contents
     this.#deliver = deliver
   }
 
@@ -142,6 +146,7 @@ export class Queries {
   stop (out: Outbox): void {
     const requests = [...this.#waiting.clear(), ...Array.from(this.#open, ({ request }) => request)]
     this.#open.clear()
+    this.#contents.stop()
     this.#ends.clear()
     this.#changes.clear()
     for (const request of requests) out.tell(request.replyTo, rejection(request, ErrorCode.NOT_LEADER_OR_FOLLOWER))
@@ -230,7 +235,9 @@ export class Queries {
 
   #respondOne (open: Open, index: number, message: PendingMessage, out: Outbox): void {
     open.messages[index] = message
-    if (--open.left === 0) this.#settle(open, out)
+    if (--open.left > 0) return
+    if (open.request.withContent === true) this.#contents.add(open.messages, out => this.#settle(open, out), out)
+    else this.#settle(open, out)
   }
 
   #settle (open: Open, out: Outbox): void {

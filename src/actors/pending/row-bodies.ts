@@ -136,8 +136,8 @@ function piecesOf (rows: readonly number[], { rows: table }: PendingStore): { fi
     if (file?.segment !== segment) files.push(file = { segment, pieces: [], parts: [], bytes: 0 })
     const last = file.pieces.at(-1)
     const gap = last === undefined ? Infinity : position - last.position - last.bytes
-    // A negative gap means the same pack as before, which ends the last piece.
-    if (packed === undefined || gap >= 0) {
+    // A negative gap means the same pack or body as before, which ends the last piece.
+    if (gap >= 0) {
       if (gap <= Math.min(gapBytesMax, gapsBytesMax - gapsBytes) && last!.bytes + gap + bytes <= pieceBytesMax) {
         gapsBytes += gap
         last!.bytes += gap + bytes

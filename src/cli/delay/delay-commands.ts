@@ -2,6 +2,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { messagePriorityMax } from '../../base/domain/conditions.ts'
 import { delayLevels } from '../../base/domain/delay-levels.ts'
+import { splitContent } from '../../client/delayed/delayed-content.ts'
 import { conditionsProblem, type DelayConditions } from '../../client/delayed/delay-conditions.ts'
 import { partitionTotals, type PartitionTotals } from '../../client/delayed/delayed-list.ts'
 import type { DelayedMessage, MessageName } from '../../client/delayed/delayed-message.ts'
@@ -12,10 +13,11 @@ import { clientOn } from '../../client/open-client.ts'
 import type { TopicRouter } from '../../client/cluster/topic-router.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { timelineOf } from '../../client/delayed/delayed-timeline.ts'
-import { messageAsText, messagesAsText, partitionsAsText, topicsAsText } from './delay-view.ts'
+import { contentErrorText, messageAsText, messagesAsText, partitionsAsText, topicsAsText } from './delay-view.ts'
+import { contentAsText } from '../messages/record-view.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { parseHeader } from '../terminal/headers.ts'
-import { printJson, printLine, printNote } from '../terminal/output.ts'
+import { groupHeaders, parseHeader } from '../terminal/headers.ts'
+import { contentAsJson, printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { parseMoment, parseSpan, reject } from '../terminal/times.ts'
 import { commandLine, shellWord } from '../command-line.ts'
@@ -71,7 +73,8 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
   if (number === 0) reject('--level', level!, `1 to 18, or one of ${delayLevels.join(', ')}`)
   const atMs = at === undefined ? undefined : parseMoment('--at', at)
   const afterMs = after === undefined ? undefined : parseDelay(after)
-  const message = { topic, value, key, headers: Object.fromEntries((flags.header ?? []).map(parseHeader)) }
+  const partition = flags.partition === undefined || session.config.partition < 0 ? undefined : session.config.partition
+  const message = { topic, partition, value, key, headers: groupHeaders((flags.header ?? []).map(parseHeader)) }
   const options = conditionsOf(flags)
 
   const { producer } = await open(session)
@@ -83,7 +86,7 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
     : await producer.produceDelayed(message, number as DelayLevel, options)
   // Without this note, a misspelt topic name would go unnoticed until the message is due.
   if (isNew) printNote(`there was no topic ${topic}: the broker created it`)
-  show([await producer.query(id)], json)
+  show([await producer.query(id, { content: false })], json)
 }
 
 function conditionsOf (flags: DelayFlags): DelayConditions {
@@ -208,7 +211,7 @@ export async function explainDelayed (session: Session, flags: DelayFlags, ids: 
   const names = namesOf(session, flags, ids)
   const { producer } = await open(session)
   for (const name of names) {
-    const message = await producer.query(name)
+    const message = await producer.query(name, { content: false })
     const life = await timelineOf(session.cluster, message, systemClock.wallMs())
     if (flags.json === true) printJson({ ...message, life })
     else {
@@ -239,8 +242,16 @@ function namesOf (session: Session, { ownId = [], partitionBy }: DelayFlags, ids
 }
 
 function show (messages: readonly DelayedMessage[], json: boolean | undefined): void {
-  if (json === true) return printJson(messages.length === 1 ? messages[0]! : messages)
-  for (const message of messages) printLine(messageAsText(message, systemClock.wallMs()))
+  const parts = messages.map(splitContent)
+  if (json === true) {
+    const objects = parts.map(([message, content]) => ({ ...message, ...content && contentAsJson(content) }))
+    return printJson(objects.length === 1 ? objects[0]! : objects)
+  }
+  for (const [message, content] of parts) {
+    printLine(messageAsText(message, systemClock.wallMs()))
+    if (content !== undefined) console.log(`  ${contentAsText(content)}`)
+    if (message.contentError !== undefined) printNote(`note: ${contentErrorText(message.contentError)}`)
+  }
 }
 
 /** @throws CliError  some messages could no longer be changed */

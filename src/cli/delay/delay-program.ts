@@ -30,6 +30,7 @@ export function addDelayCommands (program: Command): void {
     .option('--topic <name>', 'topic')
     .option('--message <text>', 'text of the message')
     .option('--key <text>', 'key of the message')
+    .option('--partition <index>', 'partition, unless an idempotency key chooses it')
     .option('--header <name=value>', 'a header; repeat it for more', collect)
     .option('--own-id <id>', 'idempotency key: another message with this key is rejected while this one waits', collect)
     .option('--level <level>', 'deliver after a predefined delay: 1 to 18, or 1s 5s 10s 30s 1m … 10m 20m 30m 1h 2h')
@@ -41,7 +42,7 @@ export function addDelayCommands (program: Command): void {
     .option('--partition-by <text>', 'choose the partition by this text; the same for all messages of a chain')
   named(add(
     'query [ids...]',
-    'show the state or outcome of messages',
+    'show the state and content of messages, or their outcome',
     ['query --topic orders --own-id order-17 --json'],
     commands => commands.queryDelayed
   ))

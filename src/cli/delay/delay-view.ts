@@ -108,3 +108,13 @@ function countsOf (partitions: readonly PartitionTotals[], nowMs: number): Array
     sum(({ failed }) => failed)
   ]
 }
+
+/** The reasons why a query does not return the key, value and headers of a pending message. */
+const contentErrors: Readonly<Record<string, string>> = {
+  TOPIC_AUTHORIZATION_FAILED: 'that needs Read on the topic',
+  UNSUPPORTED_VERSION: 'the broker runs an earlier version',
+  KAFKA_STORAGE_ERROR: 'the broker cannot read them from its disk'
+}
+
+export const contentErrorText = (code: string): string =>
+  `the key and value are not shown, because ${contentErrors[code] ?? `the broker responded with ${code}`}`

@@ -10,24 +10,27 @@ import { hiddenTypeOf, hiddenValueAt } from '../../record/hidden-batch.ts'
 import { isControl } from '../../record/record-batch.ts'
 import { isMarker, markerOf } from '../../record/transaction-marker.ts'
 import { timeAsText } from '../log/batch-view.ts'
-import { messageAsJson } from '../terminal/output.ts'
+import { type Content, messageAsJson } from '../terminal/output.ts'
 
 /** @param batch  a valid batch */
 export function recordLines (batch: Uint8Array): string[] {
   if (isControl(batch, 0)) return [`    ${JSON.stringify(controlOf(batch))}`]
   const lines: string[] = []
-  for (const { offset, timestamp, key, value, headers } of messagesOf(
+  for (const { offset, timestamp, ...content } of messagesOf(
     batch,
     reason => lines.push(`    cannot be read: ${reason}`)
   )) {
-    const fields = [
-      `key ${bytesAsText(key)}`,
-      `value ${bytesAsText(value)}`,
-      ...headers.map(header => `header ${printable(JSON.stringify(header.key))} ${bytesAsText(header.value)}`)
-    ]
-    lines.push(`    ${offset}  ${timeAsText(timestamp < 0 ? null : timestamp)}  ${fields.join('  ')}`)
+    lines.push(`    ${offset}  ${timeAsText(timestamp < 0 ? null : timestamp)}  ${contentAsText(content)}`)
   }
   return lines
+}
+
+export function contentAsText ({ key, value, headers }: Content): string {
+  return [
+    `key ${bytesAsText(key)}`,
+    `value ${bytesAsText(value)}`,
+    ...headers.map(header => `header ${printable(JSON.stringify(header.key))} ${bytesAsText(header.value)}`)
+  ].join('  ')
 }
 
 /** @param batch  a valid batch */

@@ -1,5 +1,11 @@
-/** Parses the flag `--header NAME=VALUE` of the commands that send one message. */
+/** Parses the flag `--header NAME=VALUE` of the commands that send messages. */
 import { reject } from './times.ts'
+
+/** Returns the values of each header, as the SDK takes them. */
+export function groupHeaders<Value> (headers: ReadonlyArray<[name: string, value: Value]>): Record<string, Value[]> {
+  const byName = Map.groupBy(headers, ([name]) => name)
+  return Object.fromEntries(Array.from(byName, ([name, same]) => [name, same.map(([, value]) => value)]))
+}
 
 export function parseHeader (text: string): [name: string, value: string] {
   const at = text.indexOf('=')

@@ -21,10 +21,14 @@ export function bytesAsJson (name: string, bytes: Uint8Array | null): Record<str
 }
 
 /** Returns all fields of a message for JSON output. */
-export function messageAsJson ({ offset, timestamp, key, value, headers }: ReceivedMessage): object {
+export function messageAsJson (message: ReceivedMessage): object {
+  return { offset: message.offset, timestamp: message.timestamp, ...contentAsJson(message) }
+}
+
+export type Content = Pick<ReceivedMessage, 'key' | 'value' | 'headers'>
+
+export function contentAsJson ({ key, value, headers }: Content): object {
   return {
-    offset,
-    timestamp,
     ...bytesAsJson('key', key),
     ...bytesAsJson('value', value),
     ...(headers.length === 0

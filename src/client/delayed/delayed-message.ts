@@ -11,8 +11,24 @@ export interface OwnName {
 /** Identifies a delayed message, either by its id or by its topic and `ownId`. */
 export type MessageName = string | OwnName
 
+/** The content of a message, which only `query` returns, and only until the message has ended. */
+export interface DelayedContent {
+  readonly key?: Buffer | null
+  readonly value?: Buffer | null
+  /** The headers by name. For a repeated header this is the last value. */
+  readonly headers?: Readonly<Record<string, Buffer | null>>
+  /** All values of the headers that occur more than once, in order. */
+  readonly repeatedHeaders?: Readonly<Record<string, ReadonlyArray<Buffer | null>>>
+  /**
+   * Why the content is missing: `TOPIC_AUTHORIZATION_FAILED` without Read on the topic, `UNSUPPORTED_VERSION` from an
+   * earlier broker, `KAFKA_STORAGE_ERROR` if the broker cannot read it, or `THROTTLING_QUOTA_EXCEEDED` if the contents
+   * of other queries have used up `timeoutMs`.
+   */
+  readonly contentError?: string
+}
+
 /** The state of a delayed or half message, as the broker reports it. */
-export interface DelayedMessage {
+export interface DelayedMessage extends DelayedContent {
   /** The message id, or null if no message has the requested `ownId`. */
   readonly id: string | null
   /** The idempotency key that the message was sent with, or null if it has none. */

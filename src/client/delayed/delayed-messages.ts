@@ -2,6 +2,7 @@
  * Queries and changes delayed and half messages. Calls for the same partition in one turn of the event loop are batched
  * into one request.
  */
+import { systemClock } from '../../base/clock.ts'
 import { AppendProblem, appendProblemText } from '../../base/domain/append-problem.ts'
 import { ErrorCode, isRetriable } from '../../base/domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
@@ -14,7 +15,8 @@ import { halfRollback } from '../../protocol/apis/half-rollback.ts'
 import type { Admission } from '../admission.ts'
 import { requestPartition } from '../cluster/partition-request.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
-import { retrying } from '../deadlines.ts'
+import { hasTimeToRetry, retrying } from '../deadlines.ts'
+import { contentOf, type RowContent } from './delayed-content.ts'
 import { type DelayedMessage, type OwnName, stateNames } from './delayed-message.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
 import { formatMessageId, messageIdPrefix, type MessagePlace } from './message-id.ts'
@@ -23,6 +25,8 @@ import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
 const apis = {
   query: delayedQuery,
+  /** A query that also returns the content. */
+  read: delayedQuery,
   cancel: delayedCancel,
   reschedule: delayedReschedule,
   release: delayedRelease,
@@ -36,7 +40,9 @@ interface Target {
   readonly ownId: string | null
   readonly dueMs: number
 }
-export type PendingRow = ResponseToRead<typeof delayedQuery>['topics'][number]['partitions'][number]['messages'][number]
+export type PendingRow =
+  RowContent &
+  ResponseToRead<typeof delayedCancel>['topics'][number]['partitions'][number]['messages'][number]
 
 /** The maximum number of messages in one request. */
 const targetsMax = 1000
@@ -46,6 +52,7 @@ export class DelayedMessages {
   readonly #admission: Admission
   readonly #accumulators: Readonly<Record<Action, Accumulators<Target[], readonly PendingRow[]>>> = {
     query: new Accumulators(),
+    read: new Accumulators(),
     cancel: new Accumulators(),
     reschedule: new Accumulators(),
     release: new Accumulators(),
@@ -71,13 +78,19 @@ export class DelayedMessages {
       const target = 'ownId' in name
         ? { offset: -1, ownId: name.ownId, dueMs }
         : { offset: name.offset, ownId: null, dueMs }
+      const deadlineMs = systemClock.monotonicMs() + this.#router.cluster.timeoutMs
       const { batch, response } = this.#filling(action, topic, partition)
       const index = batch.push(target) - 1
       let row = (await response)[index]
       if (row !== undefined && isRetriable(row.errorCode)) row = await this.#retry(action, topic, partition, target)
+      // A response has room for only so many contents.
+      while (row?.contentError === ErrorCode.THROTTLING_QUOTA_EXCEEDED && hasTimeToRetry(deadlineMs)) {
+        row = await this.#retry(action, topic, partition, target)
+      }
       if (row === undefined) return unknown(name, undefined)
       checkRow(row)
-      return describe(topic, partition, row)
+      const message = describe(topic, partition, row)
+      return action === 'read' && message.due !== null ? { ...message, ...contentOf(row) } : message
     } finally {
       this.#admission.leave(0)
     }
@@ -109,12 +122,13 @@ export class DelayedMessages {
    */
   async #findTopic (action: Action, name: MessagePlace | OwnName): Promise<KnownTopic | undefined> {
     return 'ownId' in name
-      ? await this.#router.findFor(action === 'query' ? 'Read' : 'Write', name.topic, false)
+      ? await this.#router.findFor(apis[action] === delayedQuery ? 'Read' : 'Write', name.topic, false)
       : await this.#router.findByPrefix(name.topicPrefix)
   }
 
   #filling (action: Action, topic: KnownTopic, partition: number): QueuedBatch<Target[], readonly PendingRow[]> {
     const accumulators = this.#accumulators[action]
+    const more: object = { withContent: action === 'read' }
     const accumulator = accumulators.get(topic.id, partition) ??
       accumulators.add(
         topic.id,
@@ -125,7 +139,7 @@ export class DelayedMessages {
             apis[action],
             topic,
             { index: partition, messages },
-            {},
+            more,
             outage
           )
           return response?.messages ?? []

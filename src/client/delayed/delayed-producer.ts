@@ -78,6 +78,12 @@ export interface DelayedProducerOptions<Key = Bytes, Value = Bytes> extends Seri
 /** Options of the calls that send a delayed message. */
 export interface DelayOptions extends DelayConditions, CallOptions {}
 
+/** Options of `delayedProducer.query`. */
+export interface QueryOptions extends CallOptions {
+  /** Whether to return the key, value and headers, which the broker reads from its disk; true by default. */
+  readonly content?: boolean | undefined
+}
+
 /** Options of `delayedProducer.list`. */
 export interface ListOptions extends CallOptions {
   readonly topic: string
@@ -202,14 +208,17 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Returns the current state of a message.
+   * Returns the current state of a message. Until it has ended, a client that may read the topic also gets its key,
+   * value and headers.
    *
    * @param message  the message's id, or its topic and `ownId`
    *
-   * @example const { state, due } = await delayed.query({ topic: 'orders', ownId: 'order-17' })
+   * @example const { state, due, value } = await delayed.query({ topic: 'orders', ownId: 'order-17' })
    */
-  query (message: MessageName, options?: CallOptions): Promise<DelayedMessage> {
-    return this.#request('query', message, undefined, options)
+  query (message: MessageName, options?: QueryOptions): Promise<DelayedMessage> {
+    const { content = true } = options ?? {}
+    if (typeof content !== 'boolean') return Promise.reject(invalidArgument('content', content, 'true or false'))
+    return this.#request(content ? 'read' : 'query', message, undefined, options, queryOptionNames)
   }
 
   /**
@@ -375,10 +384,11 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   #request (
-    action: 'query' | 'cancel' | 'reschedule' | 'release',
+    action: 'query' | 'read' | 'cancel' | 'reschedule' | 'release',
     name: MessageName,
     dueMs: number | undefined,
-    options: CallOptions | undefined
+    options: CallOptions | undefined,
+    optionNames: readonly string[] = callOptionNames
   ): Promise<DelayedMessage> {
     const place = typeof name === 'string' ? parseMessageId(name) : name
     if (place === undefined) {
@@ -391,7 +401,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
       )
     }
     const problem = (typeof name === 'string' ? undefined : ownNameProblem(name)) ??
-      optionsProblem(options, callOptionNames)
+      optionsProblem(options, optionNames)
     if (problem !== undefined) return Promise.reject(problem)
     const { loaded } = this.#parts
     if (loaded !== undefined && options?.signal === undefined) return loaded.messages.request(action, place, dueMs)
@@ -403,6 +413,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 }
 
 const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOptions>
+const queryOptionNames = ['content', 'signal'] as const satisfies ReadonlyArray<keyof QueryOptions>
 const delayOptionNames = [...conditionNames, 'signal'] as const satisfies ReadonlyArray<keyof DelayOptions>
 const listOptionNames = ['topic', 'from', 'until', 'signal'] as const satisfies ReadonlyArray<keyof ListOptions>
 const statsOptionNames = ['topic', 'signal'] as const satisfies ReadonlyArray<keyof DelayedStatsOptions>

@@ -7,6 +7,7 @@ import type { BatchBuilder } from './batch-builder.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { RingMQError } from '../errors/error.ts'
 import type { QueuedBatch } from './accumulator.ts'
+import type { HeaderBlock } from './header-block.ts'
 import { MessageTooLargeError } from '../errors/message-too-large.ts'
 import { keyPartition } from '../../base/encoding/murmur2.ts'
 import type { BatchResponse } from './open-batch.ts'
@@ -140,23 +141,23 @@ export class TopicWriter {
    * @throws MessageTooLargeError  if this message cannot be stored; others still can
    * @throws the error of an earlier batch that failed
    */
-  offer (key: Uint8Array | null, value: Uint8Array | null, nowMs: number): boolean {
+  offer (key: Uint8Array | null, value: Uint8Array | null, nowMs: number, headers?: HeaderBlock): boolean {
     if (this.#failure !== undefined) throw this.#failure
-    const bytes = (key?.length ?? 0) + (value?.length ?? 0)
+    const bytes = (key?.length ?? 0) + (value?.length ?? 0) + (headers?.length ?? 0)
     if (bytes > this.bytesMax && this.#options.compression === 'none') {
       throw new MessageTooLargeError(this.#offered + 1, bytes)
     }
     const slot = this.#slotOf(this.#partitionOf(key))
     const { writer } = slot
-    if (writer.open?.batch.append(key, value, nowMs) !== true) {
+    if (writer.open?.batch.append(key, value, nowMs, headers) !== true) {
       if (writer.count >= batchesMax) return false
       if (writer.open !== undefined) {
         this.#push(slot)
         writer.close()
         if (key === null) this.#sticky++
-        return this.offer(key, value, nowMs)
+        return this.offer(key, value, nowMs, headers)
       }
-      this.#begin(slot).batch.append(key, value, nowMs)
+      this.#begin(slot).batch.append(key, value, nowMs, headers)
     }
     const tally = slot.tally!
     tally.count++

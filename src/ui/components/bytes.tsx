@@ -13,7 +13,7 @@ import { Icon } from './icon.tsx'
 
 /** Lists ask for this many bytes of each value. */
 export const excerptBytes = 300
-const shownMax = 100_000
+export const shownMax = 100_000
 
 /** One line for the cell of a table. */
 export function Excerpt ({ bytes }: { bytes: Bytes | null }): VNode {

@@ -3,6 +3,7 @@ import type { VNode } from 'preact'
 import type { DelayedMessage, DelayedTotals } from '../../console/api/schemas/pending.ts'
 import { Action, onTopic, Opener } from '../components/action.tsx'
 import { Badge, Card, Empty, Facts, Time, type Tone } from '../components/basics.tsx'
+import { BytesView, Excerpt, excerptBytes, Headers, shownMax } from '../components/bytes.tsx'
 import { Dialog } from '../components/dialog.tsx'
 import { AddressForm, Input, momentOf, Row, Select } from '../components/fields.tsx'
 import { History } from '../components/history.tsx'
@@ -136,7 +137,7 @@ export function DelayedMessages ({ topic }: { topic: string }): VNode {
 
 function Drawer ({ topic, id }: { topic: string, id: string }): VNode {
   const { change } = useAddress()
-  const details = usePolled(api('GET /topics/:topic/delayed/:id', { topic, id }))
+  const details = usePolled(api('GET /topics/:topic/delayed/:id', { topic, id, query: { truncate: shownMax } }))
   return <Dialog kind='drawer' title={`Delayed message ${id}`} onClose={() => change({ id: undefined })}>
     <div class='body'>
       <Loaded from={details}>
@@ -158,6 +159,12 @@ function Drawer ({ topic, id }: { topic: string, id: string }): VNode {
                     Offset {deliveredOffset}
                   </a>
               }} />
+            {message.headers && <>
+              <BytesView label='Value' bytes={message.value ?? null} />
+              <BytesView label='Key' bytes={message.key ?? null} />
+              <Headers headers={message.headers} />
+            </>}
+            <ContentError code={message.contentError} />
             <div class='part'>
               <h3>History</h3>
               <ol class='steps'>
@@ -176,15 +183,31 @@ function Drawer ({ topic, id }: { topic: string, id: string }): VNode {
   </Dialog>
 }
 
+function ContentError ({ code }: { code: string | undefined }): VNode | null {
+  const reason = code === 'TOPIC_AUTHORIZATION_FAILED' ? 'you need Read on the topic' : code
+  return code === undefined ? null : <p class='muted'>The key and value are not shown: {reason}.</p>
+}
+
+/** The beginning of the key and value of a delayed or half message, for the dialogs that decide on it. */
+export function PendingExcerpt ({ topic, id }: { topic: string, id: string }): VNode {
+  const call = api('GET /topics/:topic/delayed/:id', { topic, id, query: { truncate: excerptBytes } })
+  const { key = null, value, contentError } = usePolled(call, { isConstant: true }).data ?? {}
+  if (value === undefined) return <ContentError code={contentError} />
+  return <Facts facts={{ Key: <Excerpt bytes={key} />, Value: <Excerpt bytes={value} /> }} />
+}
+
 function Actions ({ topic, message }: { topic: string, message: DelayedMessage }): VNode {
   const id = message.id!
-  const facts = <Facts
-    facts={{
-      Id: id,
-      Topic: topic,
-      [dueLabel(message.state)]: dateTime(message.dueMs),
-      'Idempotency key': message.ownId
-    }} />
+  const facts = <>
+    <Facts
+      facts={{
+        Id: id,
+        Topic: topic,
+        [dueLabel(message.state)]: dateTime(message.dueMs),
+        'Idempotency key': message.ownId
+      }} />
+    <PendingExcerpt topic={topic} id={id} />
+  </>
   const reschedule = <Action
     title='Reschedule the message'
     submit='Reschedule'

@@ -11,6 +11,7 @@ import { useAddress } from '../state/address.ts'
 import { api, link, type Result } from '../state/api.ts'
 import { useList, usePolled } from '../state/polling.ts'
 import { bytes, dateTime, duration } from '../text/format.ts'
+import { PendingExcerpt } from './delayed.tsx'
 
 export function Transactions (): VNode {
   const { query, hrefWith } = useAddress()
@@ -187,6 +188,7 @@ function Decide ({ half, decision }: { half: HalfMessage, decision: 'commit' | '
         Id: id,
         Size: bytes(half.bytes)
       }} />
+    <PendingExcerpt topic={topic} id={id} />
   </Action>
   return <Opener
     kind={decision === 'rollback' ? 'danger' : undefined}

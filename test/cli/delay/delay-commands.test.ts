@@ -186,3 +186,13 @@ t.test('held messages are listed, explained, released and replaced, or expire', 
   t.match(await run(...sending, '--hold', '1h'), { code: exitCode.usage, stderr: /hold needs an --own-id/ })
   t.match(await run(...sending, '--after', '1s', '--priority', '1.5'), { code: exitCode.usage, stderr: /--priority/ })
 })
+
+t.test('a query shows the key, value and headers', async t => {
+  const id = await send('--after', '1h', '--key', 'a\nb', '--header', 'h=1', '--header', 'h=2', '--partition', '0')
+  t.match(await run('query', id), { stdout: '\n  key "a\\nb"  value "x"  header "h" "1"  header "h" "2"\n' })
+  t.hasStrict(JSON.parse((await run('query', id, '--json')).stdout), {
+    key: 'a\nb',
+    value: 'x',
+    headers: [{ name: 'h', value: '1' }, { name: 'h', value: '2' }]
+  })
+})

@@ -52,6 +52,11 @@ t.test('producer: sends ordered messages, and sends, changes and cancels delayed
   await stage.allow(revoked)
 
   const [moved, cancelled] = [await later('moved'), await later('cancelled')]
+  t.hasStrict(await delayed.query(moved), { state: 'waiting', contentError: 'TOPIC_AUTHORIZATION_FAILED' })
+  t.equal((await delayed.query(moved)).value, undefined)
+  const reader = await stage.as(t, 'auditor', 'consumer', { topic: ['reminders'], group: ['audit'] })
+  t.equal(String((await reader.delayedProducer().query(moved)).value), 'moved')
+  t.equal(await client.admin().ensureTopic({ name: 'reminders' }), false, 'an existing topic needs no Create')
   t.match(await delayed.cancel(cancelled), { state: 'cancelled' })
   t.match(await delayed.stats({ topic: 'reminders' }), { pending: 1 })
   await t.rejects(Array.fromAsync(delayed.list({ topic: 'reminders' })), denial('Read', 'topic', 'reminders'))

@@ -264,6 +264,10 @@ t.test('delayed messages are listed in pages, rescheduled and cancelled', async 
   t.same(listed.toSorted(), ids.toSorted())
   t.match((await ok('GET /delayed')).items, [{ topic: 'later', pending: 20, nextDueMs: at }])
   await ok('POST /topics/later/messages?delay=30m&ownId=a%2Fb', 'own')
+  t.hasStrict(await ok('GET /topics/later/delayed/own:a%2Fb?truncate=2'), {
+    key: null,
+    value: { text: 'ow', size: 3, truncated: true }
+  })
   t.match(await ok('DELETE /topics/later/delayed/own:a%2Fb'), { state: 'cancelled' })
   await ok(`PATCH /topics/later/delayed/${ids[0]}`, { delay: 0 })
   await until(async () => (await ok(`GET /topics/later/delayed/${ids[0]}`)).state === 'delivered')

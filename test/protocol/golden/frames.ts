@@ -1871,7 +1871,9 @@ export const responses: readonly GoldenResponse[] = [
             attempts: 2,
             bytes: 12,
             deliveredOffset: -1,
-            ...noConditions
+            ...noConditions,
+            content: null,
+            contentError: 0
           }]
         }]
       }]

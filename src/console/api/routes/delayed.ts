@@ -1,6 +1,7 @@
 /** The routes for delayed messages and half messages. */
 import { systemClock } from '../../../base/clock.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
+import { splitContent } from '../../../client/delayed/delayed-content.ts'
 import { listDelayed, type PartitionTotals, partitionTotals } from '../../../client/delayed/delayed-list.ts'
 import type { DelayedMessage, MessageName } from '../../../client/delayed/delayed-message.ts'
 import { timelineOf } from '../../../client/delayed/delayed-timeline.ts'
@@ -8,6 +9,7 @@ import { parseMessageId } from '../../../client/delayed/message-id.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { listHalves } from '../../../client/half/half-list.ts'
 import type { Door } from '../../door.ts'
+import { showContent } from '../bytes.ts'
 import { keyIn, padded, pageOf, takePage } from '../paging.ts'
 import { conflict, invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
@@ -43,12 +45,14 @@ export const delayedRoutes = [
   }),
 
   route(schemas.getDelayed, async (door, { params, query }) => {
-    const message = await door.client.delayedProducer().query(await nameIn(door, params, query))
+    const [message, content] = splitContent(
+      await door.client.delayedProducer().query(await nameIn(door, params, query))
+    )
     const history = await timelineOf(door.cluster, message, systemClock.wallMs())
     if (message.state === 'unknown') {
       throw notFound(`there is no delayed message ${shown(params.id)}: ${history.at(-1)}`)
     }
-    return { ...show(message), history }
+    return { ...show(message), ...content && showContent(content, query), history }
   }),
 
   route(schemas.cancelDelayed, async (door, { params, query }) => {

@@ -10,10 +10,12 @@ import {
   moment,
   page,
   paging,
+  showing,
   text,
   topicName
 } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
+import { content } from './messages.ts'
 import { ofTopic } from './topics.ts'
 
 const messageId = v.pipe(
@@ -85,12 +87,19 @@ export const listDelayed = endpoint({
 export const getDelayed = endpoint({
   method: 'GET',
   path: '/topics/:topic/delayed/:id',
-  summary: 'Show the state and history of a delayed message',
+  summary: 'Show the state, content and history of a delayed or half message',
   description: 'In every route of a delayed message, `{id}` may also be `own:KEY`, with its idempotency key.',
   right: 'Read on the topic',
   params: ofDelayed,
-  query: byOwnId,
-  response: v.object({ ...pending, history: v.array(v.string()) })
+  query: { ...byOwnId, ...showing },
+  response: v.object({
+    ...pending,
+    key: v.optional(content.key),
+    value: v.optional(doc(content.value, 'Like `key` and `headers`, present until the message has ended.')),
+    headers: v.optional(content.headers),
+    contentError: v.optional(doc(v.string(), 'Why they are missing, such as `TOPIC_AUTHORIZATION_FAILED`.')),
+    history: v.array(v.string())
+  })
 })
 
 export const cancelDelayed = endpoint({

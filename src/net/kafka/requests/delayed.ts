@@ -24,6 +24,7 @@ type ListResult = ResponseOf<typeof delayedList>['topics'][number]['partitions']
 export type Writable<T> = { -readonly [K in keyof T]: T[K] }
 
 interface PendingRequest {
+  readonly withContent?: boolean
   readonly topics: ReadonlyArray<
     { readonly name: string, readonly topicId: string, readonly partitions: readonly RequestedPartition[] }
   >
@@ -31,16 +32,20 @@ interface PendingRequest {
 
 /** Returns the handler for an API that applies `action` to each pending message in the request. */
 export function pendingHandler (action: PendingCommand['action']) {
-  return (exchange: Exchange, { topics }: PendingRequest, context: RequestContext): boolean => {
+  return (exchange: Exchange, { topics, withContent }: PendingRequest, context: RequestContext): boolean => {
+    // Each partition bounds only its own contents.
+    const isTooWide = withContent === true && (topics.length > 1 || topics.some(topic => topic.partitions.length > 1))
     askPartitions(exchange, context, {
       topics,
-      problem: ({ messages }) => messages.length > messagesMax ? ErrorCode.INVALID_REQUEST : ErrorCode.NONE,
-      request: ({ messages }) => ({ kind: 'pending-command', action, messages }),
+      problem: ({ messages }) =>
+        isTooWide || messages.length > messagesMax ? ErrorCode.INVALID_REQUEST : ErrorCode.NONE,
+      request: ({ messages }) => ({ kind: 'pending-command', action, messages, ...withContent && { withContent } }),
       emptyResult: ({ index }): Writable<PartitionResult> => ({ index, errorCode: ErrorCode.NONE }),
       onReply: (reply, result, done) => {
         const { errorCode, messages } = reply as PendingReply
         result.errorCode = errorCode
-        result.messages = messages
+        // The bytes of a reply are valid only during this call.
+        result.messages = messages.map(row => row.content ? { ...row, content: new Uint8Array(row.content) } : row)
         done()
       }
     })

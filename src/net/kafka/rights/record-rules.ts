@@ -1,5 +1,6 @@
 /** The rules for the APIs that write and read the records of partitions. */
 import { Operation } from '../../../base/domain/acl.ts'
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { ReleaseStep } from '../../../protocol/apis/ordered-release.ts'
 import { audited, changeOf } from './changes.ts'
 import {
@@ -10,12 +11,13 @@ import {
   type NamedTopic,
   type Need,
   needs,
+  shows,
   topic,
   transaction,
   unless
 } from './needs.ts'
 import { deniedTopic, deniedTopics, eachTopic } from './partition-rows.ts'
-import { branch, chain, each, type Request, type Rule, type Rules, whole } from './rule.ts'
+import { branch, chain, each, type Request, type Response, type Rule, type Rules, whole } from './rule.ts'
 
 const { Read, Write, Delete, Alter, Describe, ClusterAction } = Operation
 
@@ -61,6 +63,24 @@ const guardsSession: Rule<'fetch'> = next => {
   }
 }
 
+const showsContent = shows<NamedTopic>(Read, topic)
+/** A client that may only write learns the state of a message, but not its content. */
+const guardsContent: Rule<'delayedQuery'> = next => (exchange, request, context) => {
+  if (!request.withContent || request.topics.every(named => showsContent(exchange, named, context))) {
+    return next(exchange, request, context)
+  }
+  exchange.amend(({ topics }: Response<'delayedQuery'>) => ({
+    topics: topics.map(result => ({
+      ...result,
+      partitions: result.partitions.map(({ messages = [], ...partition }) => ({
+        ...partition,
+        messages: messages.map(message => ({ ...message, contentError: ErrorCode.TOPIC_AUTHORIZATION_FAILED }))
+      }))
+    }))
+  }))
+  return next(exchange, { ...request, withContent: false }, context)
+}
+
 const isTotalsOnly = ({ limit }: { readonly limit: number }): boolean => limit <= 0
 /** A check-back returns the bodies of a producer group's messages, so the group is protected like a transaction. */
 const producerGroup = named<Request<'halfCheck'>>(transaction, ({ groupId }) => groupId)
@@ -101,7 +121,7 @@ export const recordRules: Rules<RecordApi> = {
   ),
 
   delayedProduce: eachTopic(writes, {}),
-  delayedQuery: eachTopic(unless(holds(Write, topic), reads), {}),
+  delayedQuery: chain(eachTopic(unless(holds(Write, topic), reads), {}), guardsContent),
   delayedCancel: eachTopic(writes, {}),
   delayedReschedule: eachTopic(writes, {}),
   delayedRelease: eachTopic(writes, {}),

@@ -1,0 +1,31 @@
+/** Converts the key, value and headers of a pending message between the forms of the protocol and of the SDK. */
+import { errorName } from '../../base/domain/error-code.ts'
+import { messagesIn, type ReceivedMessage } from '../reader/fetched-messages.ts'
+import { messageOf } from '../reader/message-feed.ts'
+import type { DelayedContent } from './delayed-message.ts'
+
+export interface RowContent {
+  /** A batch with one record. */
+  readonly content?: Uint8Array | null
+  readonly contentError?: number
+}
+
+export function contentOf ({ content, contentError }: RowContent): DelayedContent {
+  // An earlier version ignores the request for the content.
+  if (!content) return { contentError: contentError ? errorName(contentError) : 'UNSUPPORTED_VERSION' }
+  const [record] = messagesIn({ partition: 0, offset: 0, end: Infinity, bytes: Buffer.from(content) })
+  // The last header is `ringmq-created-at`, which the broker has added.
+  const sent = { ...record!, headers: record!.headers.slice(0, -1) }
+  const { key, value, headers, repeatedHeaders } = messageOf({ topic: '', partition: 0 }, sent)
+  return { key, value, headers, ...repeatedHeaders && { repeatedHeaders } }
+}
+
+/** Separates a message's content, with its headers as a list, from its other fields. */
+export function splitContent<Message extends DelayedContent> (
+  { key = null, value = null, headers, repeatedHeaders, ...facts }: Message
+): [facts: typeof facts, content: Pick<ReceivedMessage, 'key' | 'value' | 'headers'> | undefined] {
+  if (headers === undefined) return [facts, undefined]
+  const list = Object.entries({ ...headers, ...repeatedHeaders })
+    .flatMap(([key, values]) => [values].flat().map(value => ({ key, value })))
+  return [facts, { key, value, headers: list }]
+}
