@@ -45,7 +45,8 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
     if (countMax === 0) return
     for await (const fetched of readBatches(cluster, name, positions, stop.signal, {
       growthMs: flags.follow === true && grows ? growthMs : undefined,
-      isolation
+      isolation,
+      rack: flags.clientRack
     })) {
       const onDamage = ({ first, last, reason }: DamagedBatch): void => {
         printNote(

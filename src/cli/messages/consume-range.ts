@@ -17,6 +17,7 @@ import { chosenPartitions, offsetsFrom, parsePlace } from './positions.ts'
 import { parseMoment, reject } from '../terminal/times.ts'
 
 export interface ConsumeFlags extends ClientFlags {
+  readonly clientRack?: string
   readonly from?: string
   readonly until?: string
   readonly withKeys?: boolean

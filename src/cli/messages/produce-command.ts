@@ -5,18 +5,23 @@ import { systemClock } from '../../base/clock.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import { MessageTooLargeError } from '../../client/errors/message-too-large.ts'
 import { TopicWriter } from '../../client/producer/topic-writer.ts'
-import { type ClientFlags, placeOf, requireTopic, type Session } from '../client-session.ts'
+import { placeOf, requireTopic, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode } from '../failure.ts'
 import { type InputFile, noteEncoding, openFile, readBytes } from '../terminal/input.ts'
 import { LineSplitter } from '../terminal/lines.ts'
 import { printLine, printNote } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { parseAcks, parseCompression } from './produce-arguments.ts'
+import { type Envelope, envelopeOf, parseJsonLine, type ProduceFlags } from './produce-input.ts'
+import type { ProducerSink, SinkOptions } from './producer-sink.ts'
+import { parseSpan } from '../terminal/times.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
 
 const lineBytesMax = 64 * 2 ** 20
 
-export async function produce ({ config, cluster, logger }: Session, flags: ClientFlags): Promise<void> {
+type Writer = TopicWriter | ProducerSink
+
+export async function produce ({ config, cluster, logger }: Session, flags: ProduceFlags): Promise<void> {
   const topic = requireTopic(config)
   const compression = parseCompression(flags.compression ?? 'none')
   const acks = parseAcks(flags.acks ?? 'all')
@@ -28,18 +33,17 @@ export async function produce ({ config, cluster, logger }: Session, flags: Clie
     throw new CliError('--tombstone needs --key, and excludes --message and --file', exitCode.usage)
   }
   const file = flags.file === undefined ? undefined : openFile(flags.file)
-  const key = flags.key === undefined ? null : Buffer.from(flags.key)
+  const envelope = envelopeOf(flags)
   const startedMs = systemClock.monotonicMs()
-  const writer = await TopicWriter.open(cluster, {
+  const writer = await openWriter(cluster, {
     topic,
     partition: config.partition < 0 ? undefined : config.partition,
     acks,
-    compression
+    compression,
+    delay: flags.delay === undefined ? undefined : parseSpan('--delay', flags.delay),
+    messageGroup: flags.messageGroup
   })
-    .catch((error: unknown) => {
-      throw error instanceof RangeError ? new CliError(error.message, exitCode.notFound) : error
-    })
-  const sender = new Sender(writer, key)
+  const sender = new Sender(writer, envelope, flags.fromJson === true)
   const hasText = file === undefined && (isTombstone || config.message !== '' || flags.message !== undefined)
 
   const stop = new StopSignal()
@@ -76,7 +80,7 @@ export async function produce ({ config, cluster, logger }: Session, flags: Clie
         ? ''
         : `; last offset by partition: ${offsets.slice(0, 10).join(' ')}${offsets.length > 10 ? ' …' : ''}`)
   )
-  const { duplicates } = writer
+  const duplicates = writer instanceof TopicWriter ? writer.duplicates : 0
   if (duplicates > 0) {
     printNote(
       `note: ${duplicates} of them ${duplicates === 1 ? 'was a duplicate' : 'were duplicates'} and left out, ` +
@@ -85,31 +89,49 @@ export async function produce ({ config, cluster, logger }: Session, flags: Clie
   }
 }
 
+async function openWriter (cluster: Session['cluster'], options: SinkOptions): Promise<Writer> {
+  const { delay, messageGroup, partition, acks } = options
+  const isPlain = delay === undefined && messageGroup === undefined
+  if (!isPlain && acks !== -1) throw new CliError('--delay and --message-group need --acks all', exitCode.usage)
+  if (messageGroup === '' || (messageGroup !== undefined && partition !== undefined)) {
+    throw new CliError('--message-group needs a name, and excludes --partition', exitCode.usage)
+  }
+  // This checks the topic and the partition for both kinds of writer.
+  const writer = await TopicWriter.open(cluster, options).catch((error: unknown) => {
+    throw error instanceof RangeError ? new CliError(error.message, exitCode.notFound) : error
+  })
+  return isPlain ? writer : new (await import('./producer-sink.ts')).ProducerSink(cluster, options)
+}
+
 function describe (
   error: unknown,
-  { bytesMax }: TopicWriter,
+  writer: Writer,
   config: Session['config'],
   isLines: boolean
 ): { readonly text: string, readonly code: number } {
-  if (!(error instanceof MessageTooLargeError)) return describeFailure(error, placeOf(config))
+  if (!(error instanceof MessageTooLargeError && writer instanceof TopicWriter)) {
+    return describeFailure(error, placeOf(config))
+  }
   const what = isLines ? `line ${error.ordinal}` : 'the message'
   return {
     text: `${what} is too long: it has ${error.bytes} bytes, ` +
-      `and topic ${config.topic} accepts batches of at most ${bytesMax} bytes (max.message.bytes)`,
+      `and topic ${config.topic} accepts batches of at most ${writer.bytesMax} bytes (max.message.bytes)`,
     code: exitCode.rejected
   }
 }
 
 /** Describes how many messages were stored, and which input lines they are if that is certain. */
 function describeStored (
-  { acks, acknowledged, unknownOutcomes, partitionsUsed }: TopicWriter,
+  writer: Writer,
   offered: number,
   isLines: boolean
 ): string {
+  const { acks, acknowledged, unknownOutcomes } = writer
   const done = acks === 0 ? 'sent' : 'stored'
   if (acknowledged + unknownOutcomes === 0) return `no message is ${done}`
-  // Order is guaranteed only within a partition.
-  const areFirst = isLines && acknowledged > 0 && (partitionsUsed === 1 || acknowledged === offered)
+  // Order is guaranteed only within a partition, and the SDK's producers continue after a failure.
+  const isInOrder = writer instanceof TopicWriter && writer.partitionsUsed === 1
+  const areFirst = isLines && acknowledged > 0 && (isInOrder || acknowledged === offered)
   return `${acknowledged} ${acknowledged === 1 ? 'message is' : 'messages are'} ${done}${
     areFirst ? ` (lines 1 to ${acknowledged})` : ''
   }` +
@@ -144,27 +166,40 @@ async function sendFile (
   }
 }
 
-async function sendStdin (writer: TopicWriter, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
+async function sendStdin (writer: Writer, sender: Sender, count: number, signal: AbortSignal): Promise<void> {
   if (process.stdin.isTTY) console.error('one message per line; Ctrl-D ends')
   // A user may be typing, so each chunk is sent before the next one is read.
-  await sendLines(addAbortSignal(signal, process.stdin), sender, count, () => writer.push())
+  await sendLines(addAbortSignal(signal, process.stdin), sender, count, () => {
+    if (writer instanceof TopicWriter) writer.push()
+  })
 }
 
 /** Passes messages to the writer, and counts them and their bytes. */
 class Sender {
-  readonly #writer: TopicWriter
-  readonly #key: Buffer | null
+  readonly #writer: Writer
+  readonly #envelope: Envelope
+  readonly #isJson: boolean
   nowMs = systemClock.wallMs()
   messages = 0
   bytes = 0
 
-  constructor (writer: TopicWriter, key: Buffer | null) {
+  constructor (writer: Writer, envelope: Envelope, isJson: boolean) {
     this.#writer = writer
-    this.#key = key
+    this.#envelope = envelope
+    this.#isJson = isJson
   }
 
-  offer (value: Uint8Array | null): boolean {
-    if (!this.#writer.offer(this.#key, value, this.nowMs)) return false
+  offer (line: Uint8Array | null): boolean {
+    return this.#isJson && line !== null
+      ? this.#offer(...parseJsonLine(line, this.messages + 1, this.#envelope))
+      : this.#offer(line, this.#envelope)
+  }
+
+  #offer (value: Uint8Array | null, envelope: Envelope): boolean {
+    const isTaken = this.#writer instanceof TopicWriter
+      ? this.#writer.offer(envelope.key, value, envelope.timestamp ?? this.nowMs, envelope.block)
+      : this.#writer.offer(value, envelope)
+    if (!isTaken) return false
     this.messages++
     this.bytes += value?.length ?? 0
     return true

@@ -1,0 +1,85 @@
+/** Turns the flags of `produce` and each line of its input into a message. */
+import { HeaderBlock } from '../../client/producer/header-block.ts'
+import type { RecordHeader } from '../../record/records.ts'
+import type { ClientFlags } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { parseHeader } from '../terminal/headers.ts'
+import { parseMoment, reject } from '../terminal/times.ts'
+
+export interface ProduceFlags extends ClientFlags {
+  readonly header?: readonly string[]
+  readonly timestamp?: string
+  readonly fromJson?: boolean
+  readonly delay?: string
+  readonly messageGroup?: string
+}
+
+/** Everything of a message but its value. */
+export interface Envelope {
+  readonly key: Uint8Array | null
+  readonly timestamp: number | undefined
+  readonly headers: readonly RecordHeader[]
+  /** The same headers, encoded once for all messages that share them. */
+  readonly block: HeaderBlock
+}
+
+/** The fields that `consume --json` prints. The last three say where a message was read, and are ignored. */
+const jsonFields = ['key', 'keyBase64', 'value', 'valueBase64', 'headers', 'timestamp', 'topic', 'partition', 'offset']
+
+/** @throws CliError */
+export function envelopeOf ({ key, header = [], timestamp }: ProduceFlags): Envelope {
+  return {
+    key: key === undefined ? null : Buffer.from(key),
+    timestamp: timestamp === undefined ? undefined : parseTimestamp(timestamp),
+    ...encoded(header.map(parseHeader).map(([key, value]) => ({ key, value: Buffer.from(value) })))
+  }
+}
+
+function parseTimestamp (text: string): number {
+  const allowed = 'a time from 1970 on, such as 2026-12-31T18:00:00Z'
+  const ms = parseMoment('--timestamp', text, allowed)
+  return ms >= 0 ? ms : reject('--timestamp', text, allowed)
+}
+
+/**
+ * Parses a line as `consume --json` prints it. The flags replace its key and timestamp, and add to its headers.
+ * @throws CliError
+ */
+export function parseJsonLine (line: Uint8Array, number: number, flags: Envelope): [Uint8Array | null, Envelope] {
+  try {
+    const json = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(line))
+    // A missing value is not taken for null, because a tombstone deletes its key.
+    if (json?.value === undefined && json?.valueBase64 === undefined) throw new Error('it has no value')
+    const unknown = Object.keys(json).find(name => !jsonFields.includes(name))
+    if (unknown !== undefined) throw new Error(`there is no field ${unknown}`)
+    const { timestamp = -1, headers = [] } = json
+    if (!Number.isSafeInteger(timestamp)) throw new Error('timestamp must be milliseconds since 1970')
+    if (!Array.isArray(headers) || headers.some(header => typeof header?.name !== 'string')) {
+      throw new Error('headers must be a list such as [{"name": "source", "value": "web"}]')
+    }
+    return [bytesIn(json, 'value'), {
+      key: flags.key ?? bytesIn(json, 'key'),
+      timestamp: flags.timestamp ?? (timestamp < 0 ? undefined : timestamp),
+      ...encoded([...headers.map(header => ({ key: header.name, value: bytesIn(header, 'value') })), ...flags.headers])
+    }]
+  } catch (error) {
+    throw new CliError(`line ${number} is not a message in JSON: ${(error as Error).message}`, exitCode.usage)
+  }
+}
+
+function bytesIn (json: Record<string, unknown>, name: string): Buffer | null {
+  const { [name]: text = null, [`${name}Base64`]: base64 } = json
+  if (base64 !== undefined) {
+    const bytes = Buffer.from(String(base64), 'base64')
+    if (bytes.toString('base64') !== base64) throw new Error(`${name}Base64 is not base64`)
+    return bytes
+  }
+  if (text !== null && typeof text !== 'string') throw new Error(`${name} must be a text or null`)
+  return text === null ? null : Buffer.from(text)
+}
+
+function encoded (headers: readonly RecordHeader[]): Pick<Envelope, 'headers' | 'block'> {
+  const block = new HeaderBlock()
+  for (const { key, value } of headers) block.add(key, value)
+  return { headers, block }
+}

@@ -1,0 +1,69 @@
+/** `produce` sends the fields and kinds of messages that the SDK's producers send. */
+import { join } from 'node:path'
+import t from 'tap'
+import { exitCode } from '../../../src/cli/failure.ts'
+import { openBroker } from '../../broker/kit.ts'
+import { type Output, runHere } from '../in-process.ts'
+
+t.setTimeout(600_000)
+
+const broker = await openBroker(t, { clock: 'manual' })
+const run = async (words: string, ...more: string[]): Promise<Output> =>
+  await runHere(t, [...words.split(' '), ...more, '--broker', broker.address])
+const stored = async (topic: string): Promise<object[]> =>
+  (await run('consume --json --topic', topic)).stdout.split('\n').slice(0, -1).map(line => JSON.parse(line))
+
+t.test('headers and a timestamp', async t => {
+  await run('produce --topic plain --message x --count 2 --header a=b=c --header a= --timestamp 2020-01-01')
+  const headers = [{ name: 'a', value: 'b=c' }, { name: 'a', value: '' }]
+  t.hasStrict(await stored('plain'), [0, 1].map(offset => ({ offset, headers, timestamp: Date.UTC(2020, 0) })))
+})
+
+t.test('the lines of consume --json come back as they were, and a wrong line is named', async t => {
+  const messages = [
+    { key: 'a', valueBase64: '/wA=', headers: [{ name: 'h', value: null }] },
+    { keyBase64: '/w==', value: null }
+  ].map((message, offset) => ({ topic: 'copy', partition: 0, offset, timestamp: 1e12 * offset, ...message }))
+  const lines = [...messages, { key: 'a' }].map(message => JSON.stringify(message)).join('\n')
+  t.match(await run('produce --topic copy --from-json --file', join(t.testdir({ lines }), 'lines')), {
+    code: exitCode.usage,
+    stderr: /line 3 .* has no value; 2 messages are stored/
+  })
+  t.strictSame(await stored('copy'), messages)
+})
+
+t.test('delayed and ordered messages', async t => {
+  t.match(await run('produce --topic later --message x --delay 1h --header a=b'), { code: 0 })
+  t.same(await stored('later'), [])
+  await broker.clock.advance('1h')
+  t.match(await stored('later'), [{ value: 'x', headers: [{ name: 'a' }] }])
+
+  const lines = Array.from({ length: 6000 }, (_, i) => `${i}\n`).join('')
+  await run('produce --topic ordered --message-group anna --file', join(t.testdir({ lines }), 'lines'))
+  await run('topic add-partitions --topic ordered --partitions 7')
+  await run('produce --topic ordered --message-group anna --message last')
+  t.equal((await run('consume --topic ordered --partition 0')).stdout, `${lines}last\n`)
+  t.match(await run('produce --topic later --message x --delay 100d'), { stderr: /no message is stored/ })
+})
+
+t.test('wrong flags and lines store nothing', async t => {
+  const flags = [
+    '--header a',
+    '--timestamp soon',
+    '--delay 5',
+    '--delay 1s --acks 0',
+    '--message-group a --partition 0'
+  ]
+  const lines = [
+    'x',
+    'null',
+    '{"value":1}',
+    '{"valueBase64":"?"}',
+    '{"value":"","headers":{}}',
+    '{"value":"","kye":""}'
+  ]
+  for (const wrong of [...flags.map(flag => `x ${flag}`), ...lines.map(line => `${line} --from-json`)]) {
+    t.match(await run(`produce --topic none --message ${wrong}`), { code: exitCode.usage }, wrong)
+  }
+  t.same(await stored('none'), [])
+})
