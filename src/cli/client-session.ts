@@ -54,7 +54,7 @@ const sharedFlags: ReadonlyArray<[name: string, flags: string, meaning: string]>
   ['offset', '--offset <offset>', 'first offset: a number, earliest or latest (default: earliest)'],
   ['count', '--count <n>', 'number of messages'],
   ['partitions', '--partitions <n>', 'number of partitions (default: 1)'],
-  ['replicas', '--replicas <n>', 'replication factor (default: 1)']
+  ['replicas', '--replicas <n>', "replication factor (default: the broker's default_replication_factor)"]
 ]
 
 export const collect = (value: string, before: string[] | undefined): string[] => [...before ?? [], value]
@@ -99,6 +99,8 @@ export function readConfigFile (path: string): ConfigFile {
 
 export interface Session {
   readonly config: ClientConfig & Pick<FailurePlace, 'targetFlags' | 'profile' | 'defaultBrokers'>
+  /** The settings that a flag, a variable or the file has set. */
+  readonly given: LoadedClientConfig['given']
   readonly cluster: Cluster
   /** Those with which `cluster` connects. */
   readonly credentials: Credentials
@@ -173,7 +175,7 @@ export async function withSession (
   const logger = log?.logger
   try {
     logger?.info({ command: name, brokers: config.brokerAddrs, topic: config.topic }, 'command started')
-    await run({ config, cluster, credentials, logger })
+    await run({ config, given: loaded.given, cluster, credentials, logger })
     logger?.info({ command: name }, 'command done')
   } catch (error) {
     logger?.error({ command: name, error }, 'command failed')

@@ -19,7 +19,7 @@ interface Subject {
   readonly rounds: Measured[]
 }
 
-export async function bench ({ config, credentials }: Session, work: Work, flags: BenchFlags): Promise<void> {
+export async function bench ({ config, credentials, cluster }: Session, work: Work, flags: BenchFlags): Promise<void> {
   const options = benchOptions(work, flags, config.timeoutMs)
   const given = config.brokerAddrs.map(parseBroker)
   const brokers = work === 'jobs' ? [{ host: given[0]!.host, port: options.jobsPort }] : given
@@ -33,6 +33,7 @@ export async function bench ({ config, credentials }: Session, work: Work, flags
   const subjects = [{ brokers, credentials, targetFlags: config.targetFlags }, ...others]
     .map((target): Subject => ({ name: target.brokers.map(formatAddress).join(), target, rounds: [] }))
   await measureAll(subjects, options)
+  if (work !== 'jobs' && flags.replicas === undefined) await noteDefaultReplicas(cluster)
   const results = subjects.map(({ name, rounds }) => ({ broker: name, ...medianOf(rounds) }))
   const ratio = results[1] === undefined ? undefined : ratioOf(results[0]!, results[1])
   if (flags.json === true) {
@@ -46,6 +47,14 @@ export async function bench ({ config, credentials }: Session, work: Work, flags
         'for, so the latencies include the backlog; raise --connections or lower --rate'
     )
   }
+}
+
+/** The measured topic does not follow the broker's default, so that runs against different brokers stay comparable. */
+async function noteDefaultReplicas (cluster: Session['cluster']): Promise<void> {
+  const { byDefault, planTopic } = await import('../topic/topic-plan.ts')
+  const { replicas } = await planTopic(cluster, 'ringmq-bench-default', { partitions: 1, replicas: byDefault })
+    .catch(() => ({ replicas: byDefault }))
+  if (replicas > 1) printNote(`note: this run had 1 replica; for the broker's default, pass --replicas ${replicas}`)
 }
 
 /** A short run may lack a few requests of each connection by chance. */

@@ -11,6 +11,7 @@ import { reject } from '../terminal/times.ts'
 export interface TopicFlags extends ClientFlags {
   readonly before?: string
   readonly dryRun?: boolean
+  readonly ifNotExists?: boolean
 }
 
 const allowedLimits = 'an offset, a time such as 2026-12-31T18:00:00Z, or latest for all messages'

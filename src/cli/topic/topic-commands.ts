@@ -9,13 +9,35 @@ import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
+import type { TopicFlags } from './topic-changes.ts'
+import { byDefault, planTopic } from './topic-plan.ts'
 
-export async function createTopic ({ config, cluster }: Session, flags: ClientFlags): Promise<void> {
+export async function createTopic (session: Session, flags: TopicFlags): Promise<void> {
+  try {
+    await create(session, settingsOf(flags))
+  } catch (error) {
+    if (flags.ifNotExists !== true || !(error instanceof BrokerError) || error.code !== 'TOPIC_ALREADY_EXISTS') {
+      throw error
+    }
+    printLine(`topic ${session.config.topic} exists already`)
+  }
+}
+
+async function create ({ config, given, cluster }: Session, settings: readonly Setting[]): Promise<void> {
   const topic = requireTopic(config)
-  const settings = settingsOf(flags)
-  await suggesting(settings, () => cluster.createTopic(topic, config.partitions, config.replicas, settings))
-  printLine(`created topic ${topic}: ${plural(config.partitions, 'partition')}, ${plural(config.replicas, 'replica')}`)
-  if (config.replicas === 2) {
+  const { partitions, replicas, isReduced } = await planTopic(cluster, topic, {
+    partitions: given.has('partitions') ? config.partitions : byDefault,
+    replicas: given.has('replicas') ? config.replicas : byDefault
+  })
+  // The default number of partitions is only reported, because scripts may rely on the order of a single partition.
+  await suggesting(settings, () => cluster.createTopic(topic, config.partitions, replicas, settings))
+  const copies = replicas === byDefault ? 'the default number of replicas' : plural(replicas, 'replica')
+  printLine(`created topic ${topic}: ${plural(config.partitions, 'partition')}, ${copies}`)
+  if (partitions > config.partitions) {
+    printNote(`note: the broker's default is ${partitions} partitions, but without --partitions this command creates 1`)
+  }
+  if (isReduced) printNote('note: default_replication_factor is higher, but the cluster has too few brokers for it')
+  if (replicas === 2) {
     console.error(
       'note: with 2 replicas a majority needs both, so losing either stops the topic; 3 tolerate one failure'
     )
@@ -153,7 +175,7 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
     'in sync',
     'first offset',
     'end offset',
-    'messages'
+    'offsets'
   ])
   for (const { index, leader, leaderEpoch, replicas, inSync, offline } of topic.partitions) {
     const range = offsets.get(index)
@@ -171,7 +193,7 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
   }
   console.log(table.toString())
   if (offsets.size > 0 && hasPolicy(settings, 'compact')) {
-    printNote('note: messages counts offsets, including those that compaction removed')
+    printNote('note: the offsets include those of messages that compaction has removed')
   }
 }
 

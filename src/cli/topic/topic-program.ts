@@ -33,6 +33,7 @@ const commands: readonly TopicCommand[] = [
     original: 'create-topic',
     about: 'create a topic',
     uses: ['topic', 'partitions', 'replicas'],
+    flags: [['--if-not-exists', 'succeed if the topic exists, and leave it unchanged']],
     hasSettings: true,
     examples: [
       '--topic demo --partitions 3',

@@ -173,11 +173,31 @@ t.test('a compacted topic: the help has an example, describe explains its count,
   t.match(await run('topic', 'create', '--help'), { stdout: /--config cleanup.policy=compact/ })
   await createTopic(client, 'keys', 1, { 'cleanup.policy': 'compact' })
   await run('produce', '--topic', 'keys', '--key', 'k', '--message', 'v')
-  t.match(await run('topic', 'describe', '--topic', 'keys'), { code: 0, stderr: /messages counts offsets/ })
+  t.match(await run('topic', 'describe', '--topic', 'keys'), { code: 0, stderr: /compaction has removed/ })
   const deletion = ['topic', 'delete-records', '--topic', 'keys', '--before', 'latest']
   const rejected = await run(...deletion)
   t.match(rejected.stderr, /includes delete/)
   t.same(await run(...deletion, '--dry-run'), rejected)
   await run('topic', 'alter', '--topic', 'keys', '--config', 'cleanup.policy=compact,delete')
   t.match(await run(...deletion, '--dry-run'), { code: 0, stdout: /new first offset/ })
+})
+
+t.test('describe does not call offsets messages', async t => {
+  await createTopic(client, 'same', 1, { 'ringmq.dedup': 'content' })
+  await run('produce', '--topic', 'same', '--message', 'x', '--count', '10')
+  t.match(await run('topic', 'describe', '--topic', 'same'), { stdout: /│ end offset │ offsets │\n/ })
+})
+
+t.test('create says where it departs from the defaults, and can accept an existing topic', async t => {
+  const { address } = await openBroker(t, { defaultReplicationFactor: 3, numPartitions: 6 })
+  const create = async (...args: string[]): Promise<Output> =>
+    await runHere(t, ['topic', 'create', '--broker', address, '--topic', ...args])
+  t.match(await create('a'), {
+    stdout: '1 partition, 1 replica',
+    stderr: /default is 6 partitions.*\n.*too few brokers/
+  })
+  t.hasStrict(await create('b', '--partitions', '1', '--replicas', '1'), { code: 0, stderr: '' })
+  t.match(await create('c', '--replicas', '3'), { stderr: /3 replicas need as many brokers/ })
+  t.not((await create('a')).code, 0)
+  t.hasStrict(await create('a', '--if-not-exists'), { code: 0, stdout: 'topic a exists already\n' })
 })

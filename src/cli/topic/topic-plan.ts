@@ -1,0 +1,42 @@
+/**
+ * Finds out how the brokers would create a topic. It uses dry runs of the creation, because reading the brokers'
+ * settings would need a right on the cluster.
+ */
+import { ErrorCode } from '../../base/domain/error-code.ts'
+import type { Cluster } from '../../client/cluster/cluster.ts'
+import { checkTopic } from '../../client/errors/broker-error.ts'
+import { createTopics } from '../../protocol/apis/create-topics.ts'
+
+/** In a request, this selects the broker's default. In a response, it means that the client may not know the number. */
+export const byDefault = -1
+/** The replication factors below the highest `default_replication_factor`. */
+const fewerReplicas = [6, 5, 4, 3, 2, 1]
+
+export interface TopicShape {
+  readonly partitions: number
+  readonly replicas: number
+}
+
+/** Fills in the broker's defaults, with fewer replicas (`isReduced`) if the cluster has too few brokers for those. */
+export async function planTopic (
+  cluster: Cluster,
+  name: string,
+  wanted: TopicShape
+): Promise<TopicShape & { readonly isReduced: boolean }> {
+  if (wanted.partitions === byDefault || wanted.replicas === byDefault) {
+    for (const replicas of wanted.replicas === byDefault ? [byDefault, ...fewerReplicas] : [wanted.replicas]) {
+      const { topics: [result] } = await cluster.requestSlow(createTopics, 7, {
+        topics: [{ name, numPartitions: wanted.partitions, replicationFactor: replicas }],
+        timeoutMs: cluster.timeoutMs,
+        validateOnly: true
+      })
+      const { errorCode, errorMessage, numPartitions: partitions, replicationFactor } = result!
+      if (errorCode === ErrorCode.INVALID_REPLICATION_FACTOR) continue
+      // The cluster may lack room for the default number of partitions, but have it for fewer.
+      if (errorCode === ErrorCode.INVALID_PARTITIONS) break
+      checkTopic(name, errorCode, errorMessage, 'Create', cluster.username)
+      return { partitions, replicas: Math.max(replicas, replicationFactor), isReduced: replicas !== wanted.replicas }
+    }
+  }
+  return { ...wanted, isReduced: false }
+}
