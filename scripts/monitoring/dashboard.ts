@@ -41,7 +41,7 @@ const rows: Readonly<Record<string, readonly Plot[]>> = {
     ['Size of all replicas', 'bytes', topTen('sum', 'topic', of('topic_log_bytes'))]
   ],
   'Consumer groups': [
-    ['Lag in messages', 'short', topTen('max', 'consumergroup', of('consumergroup_lag_sum'))],
+    ['Lag in offsets', 'short', topTen('max', 'consumergroup', of('consumergroup_lag_sum'))],
     ['Lag in time', 's', topTen('max', 'consumergroup', of('consumergroup_lag_seconds'))],
     ['Members', 'short', topTen('max', 'consumergroup', of('consumergroup_members'))]
   ],

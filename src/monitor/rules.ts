@@ -182,7 +182,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
           group => sample.get('lagGrowth.group', group),
           group => sample.get('group.lagSeconds', group) > lagAge && sample.get('idleSeconds.group', group) < abandoned
         ),
-      summary: (group, lag) => `Group ${group} is ${counted(lag, 'message')} behind, and its lag keeps rising`
+      summary: (group, lag) => `Group ${group} is ${counted(lag, 'offset')} behind, and its lag keeps rising`
     },
     JobsWaiting: {
       severity: 'warning',

@@ -45,7 +45,7 @@ export const seriesKinds = {
   'topic.logBytes': sum('bytes', 'Size of the logs of all replicas'),
   'topic.pending': sum('count', 'Delayed and half messages waiting'),
   'topic.skew': max('ratio', 'Rate of the busiest partition of an ordered topic, over the mean of the others'),
-  'group.lag': max('count', 'Messages that the group has not read'),
+  'group.lag': max('count', 'Offsets that the group has not read'),
   'group.lagSeconds': max('seconds', 'Estimated age of the oldest message that the group has not read'),
   'group.messagesOut': max('count/s', 'Messages that the group has committed'),
   'group.members': max('count', 'Members of the group'),

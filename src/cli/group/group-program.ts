@@ -62,7 +62,7 @@ export function addGroupCommands (program: Command): void {
       'to the first message at or after a time such as 2026-12-31T18:00:00Z; UTC without a time zone'
     )
     .option('--by-duration <duration>', 'to the first message of the last 30m, 1h or PT1H')
-    .option('--shift-by <n>', 'forwards by this many messages, or backwards if negative')
+    .option('--shift-by <n>', 'forwards by this many offsets, or backwards if negative')
     .option('--to-current', 'to the committed offset, or to the end where there is none')
     .option('--dry-run', 'only show the plan: this is the default')
     .option('--execute', 'set the offsets')

@@ -92,7 +92,7 @@ function sumAsText (partitions: readonly PartitionLag[]): string {
     : `; ${
       lagSeconds === null ? 'the age of the oldest is not known' : `the oldest is ${secondsAsText(lagSeconds)} s old`
     }`
-  return `lag: ${plural(lag, 'message')} in ${behind} of ${plural(partitions.length, 'partition')}${age}${
+  return `lag: ${plural(lag, 'offset')} in ${behind} of ${plural(partitions.length, 'partition')}${age}${
     unknownPartitions === 0 ? '' : `; unknown in ${unknownPartitions}`
   }`
 }

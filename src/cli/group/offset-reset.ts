@@ -36,7 +36,7 @@ export function parseTarget (flags: TargetFlags, nowMs: number): Target {
   if (shiftBy !== undefined) {
     given.push({
       kind: 'shift',
-      by: wholeNumber('--shift-by', shiftBy, /^[+-]?\d{1,15}$/, 'a number of messages, such as 10 or -10')
+      by: wholeNumber('--shift-by', shiftBy, /^[+-]?\d{1,15}$/, 'a number of offsets, such as 10 or -10')
     })
   }
   if (toDatetime !== undefined) given.push({ kind: 'time', ms: parseMoment('--to-datetime', toDatetime) })

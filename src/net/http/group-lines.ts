@@ -28,10 +28,10 @@ export interface TopicLag {
 
 export function groupLines ({ groups, omitted }: GroupLags): string {
   let offsets = metricHead('ringmq_consumergroup_current_offset', 'Committed offset of a consumer group')
-  let lags = metricHead('ringmq_consumergroup_lag', 'Messages that a consumer group has not read')
+  let lags = metricHead('ringmq_consumergroup_lag', 'Offsets that a consumer group has not read')
   let sums = metricHead(
     'ringmq_consumergroup_lag_sum',
-    'Messages that a consumer group has not read, in all its partitions'
+    'Offsets that a consumer group has not read, in all its partitions'
   )
   let sizes = metricHead('ringmq_consumergroup_members', 'Members of a consumer group')
   for (const { groupId, members, topics } of groups) {

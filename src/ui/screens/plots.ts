@@ -23,7 +23,7 @@ export const topicPlots: readonly PlotSpec[] = [
 ]
 
 export const groupPlots: readonly PlotSpec[] = [
-  { title: 'Lag', format: compact, lines: { 'group.lag': 'Messages' } },
+  { title: 'Lag', format: compact, lines: { 'group.lag': 'Offsets' } },
   { title: 'Behind by', format: seconds, lines: { 'group.lagSeconds': 'Estimate' } },
   { title: 'Reading', format: rate, lines: { 'group.messagesOut': 'Committed' } }
 ]

@@ -66,7 +66,7 @@ t.test('a group with members, and without', async t => {
   await run('produce', '--topic', 'orders', '--partition', '1', '--message', 'x', '--count', '5')
   t.match(
     (await run('group', 'describe', '--group', 'shipping')).stdout,
-    /^group shipping {2}Empty {2}classic {2}0 members {2}coordinator .*\n[\s\S]*│ orders │ 1 +│ 10 +│ 15 +│ 5 +│ [\d.]+ +│\n[\s\S]*\nlag: 5 messages in 1 of \d partitions?; the oldest is [\d.]+ s old\n$/
+    /^group shipping {2}Empty {2}classic {2}0 members {2}coordinator .*\n[\s\S]*│ orders │ 1 +│ 10 +│ 15 +│ 5 +│ [\d.]+ +│\n[\s\S]*\nlag: 5 offsets in 1 of \d partitions?; the oldest is [\d.]+ s old\n$/
   )
   const [json] = JSON.parse((await run('group', 'describe', '--group', 'shipping', '--json')).stdout)
   t.match(json, { group: 'shipping', state: 'Empty', members: [], lag: 5, lagSeconds: Number, deleted: [] })

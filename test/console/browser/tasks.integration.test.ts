@@ -77,7 +77,7 @@ const tasks: Record<string, Task> = {
     await tab.go('Consumer groups', 'mailer', 'Reset offsets')
     await tab.action.getByLabel('Reset to').selectOption('An offset')
     await tab.fill({ Offset: String(end - 3) })
-    await tab.action.getByText('The group will read 3 messages again').waitFor()
+    await tab.action.getByText('The group will read up to 3 messages again').waitFor()
     t.equal(await committed(), end)
     await tab.submit('Reset')
     t.equal(await committed(), end - 3)
@@ -91,6 +91,7 @@ const tasks: Record<string, Task> = {
     const put = async () => (await delayed.produceDelayedAfter({ topic: 'reminders', value: 'pay' }, '2h')).id
     const [kept, cancelled] = [await put(), await put()]
     await tab.go('Delayed', 'reminders', `Cancel ${cancelled}`)
+    await tab.action.getByText('pay', { exact: true }).waitFor()
     await tab.submit('Cancel message')
     t.same([(await delayed.query(kept)).state, (await delayed.query(cancelled)).state], ['waiting', 'cancelled'])
     await tab.control(cancelled).waitFor({ state: 'detached' })

@@ -105,6 +105,10 @@ async function describe (survey: Survey, topics: readonly TopicInfo[], limits: P
       const { lag, lagSeconds } = lagTotals(own)
       return { group, lag, lagSeconds: lagSeconds ?? (sample('group.lagSeconds', group) || null) }
     })
+    const offsets = total(partitions.map(({ index }) => {
+      const [start, end] = [logs.starts.get(name, index), logs.ends.get(name, index)]
+      return start === null || end === null ? null : end - start
+    }))
     return {
       name,
       id,
@@ -113,10 +117,8 @@ async function describe (survey: Survey, topics: readonly TopicInfo[], limits: P
       replicas: partitions[0]?.replicas.length ?? 0,
       leaderless: partitions.filter(({ leader }) => leader < 0).length,
       underReplicated: partitions.filter(({ replicas, inSync }) => inSync.length < replicas.length).length,
-      messages: total(partitions.map(({ index }) => {
-        const [start, end] = [logs.starts.get(name, index), logs.ends.get(name, index)]
-        return start === null || end === null ? null : end - start
-      })),
+      messages: offsets,
+      offsets,
       bytes: total(partitions.map(({ index }) => sizes.get(name, index))),
       inRate: sample('topic.messagesIn', name),
       outRate: sample('topic.messagesOut', name),

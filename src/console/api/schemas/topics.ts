@@ -34,9 +34,10 @@ const topic = {
   replicas: v.number(),
   leaderless: v.number(),
   underReplicated: v.number(),
-  messages: doc(
+  messages: doc(known, 'An earlier name of `offsets`.'),
+  offsets: doc(
     known,
-    'The number of offsets between the start and the end. It includes waiting delayed messages, markers and gaps, so ' +
+    'The number of offsets between the start and the end. It includes markers and gaps, so ' +
       'fewer messages may be readable.'
   ),
   bytes: doc(known, 'The size of one replica. It needs Describe on the cluster.'),
@@ -64,7 +65,7 @@ export const topicDetails = v.object({
     bytes: known,
     slots: doc(known, 'The number of ordering slots that lead to this partition.')
   })),
-  skew: doc(known, 'The messages of the fullest partition, divided by the mean of the others.'),
+  skew: doc(known, 'The offsets of the fullest partition, divided by the mean of the others.'),
   settings: v.array(setting),
   incomplete
 })

@@ -1,4 +1,4 @@
-/** Computes the lag of many groups at once, in messages and in seconds. */
+/** Computes the lag of many groups at once, in offsets and in seconds. */
 import { systemClock } from '../../../base/clock.ts'
 import { ageOfNext, type PartitionLag, type Position } from '../../../client/admin/group-lag.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'

@@ -87,9 +87,10 @@ function Changes ({ reset: { members, changes } }: { reset: Reset }): VNode {
         Stop its consumers first, or the reset is refused.
       </Notice>}
     <p>
-      The group will read <strong>{plural(sum(changes, change => Math.max(-shiftOf(change), 0))!, 'message')}</strong>
+      The group will read up to{' '}
+      <strong>{plural(sum(changes, change => Math.max(-shiftOf(change), 0))!, 'message')}</strong> again, and skip up to
       {' '}
-      again, and skip <strong>{count(sum(changes, change => Math.max(shiftOf(change), 0)))}</strong>.
+      <strong>{count(sum(changes, change => Math.max(shiftOf(change), 0)))}</strong>.
     </p>
     <Table<Reset['changes'][number]>
       label='New offsets'

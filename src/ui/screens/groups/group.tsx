@@ -31,7 +31,7 @@ export function Group ({ name }: { name: string }): VNode {
         <>
           <Findings title='Why this group lags' findings={group.findings} />
           <Stats>
-            <Stat label='Lag' note='unread messages' tone={lagTone(group)}>{count(group.lag)}</Stat>
+            <Stat label='Lag' note='unread offsets' tone={lagTone(group)}>{count(group.lag)}</Stat>
             <Stat label='Behind by' note='age of the oldest unread' tone={lagTone(group)}>
               {seconds(group.lagSeconds)}
             </Stat>

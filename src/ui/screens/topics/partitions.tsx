@@ -14,11 +14,11 @@ import { AddPartitions, ChangeLeader, MovePartition, ReleaseSlots } from './topi
 
 type Partition = TopicDetails['partitions'][number]
 
-const messagesOf = ({ start, end }: Partition): number | null => start === null || end === null ? null : end - start
+const offsetsOf = ({ start, end }: Partition): number | null => start === null || end === null ? null : end - start
 
 export function Partitions ({ topic }: { topic: TopicDetails }): VNode {
   const { name, partitions, skew } = topic
-  const fullest = partitions.reduce((most, partition) => Math.max(most, messagesOf(partition) ?? 0), 0)
+  const fullest = partitions.reduce((most, partition) => Math.max(most, offsetsOf(partition) ?? 0), 0)
   const hasSlots = partitions.some(partition => Boolean(partition.slots))
   return <>
     {skew !== null && skew >= 2 && fullest >= 1000 && <Notice tone='warning' title='The partitions are skewed.'>
@@ -48,9 +48,9 @@ export function Partitions ({ topic }: { topic: TopicDetails }): VNode {
             cell: row => <Replicas partition={row} />
           },
           {
-            title: 'Messages',
-            value: messagesOf,
-            cell: row => <Meter share={(messagesOf(row) ?? 0) / fullest}>{count(messagesOf(row))}</Meter>
+            title: 'Offsets',
+            value: offsetsOf,
+            cell: row => <Meter share={(offsetsOf(row) ?? 0) / fullest}>{count(offsetsOf(row))}</Meter>
           },
           numberColumn('Start', row => row.start, { width: 96, isMinor: true }),
           numberColumn('End', row => row.end, { width: 104, isMinor: true }),

@@ -85,7 +85,7 @@ export function DeleteTopic ({ topic }: { topic: TopicDetails }): VNode {
     </Notice>
     <Facts
       facts={{
-        Messages: count(topic.messages),
+        Offsets: count(topic.offsets),
         Size: bytes(topic.bytes),
         'Read by': topic.groups.map(({ group }) => group).join(', ') || 'No group'
       }} />
@@ -121,7 +121,8 @@ export function Truncate ({ topic }: { topic: string }): VNode {
           numberColumn('Will start at', change => change.after),
           numberColumn('Deleted', change => change.after - change.before)
         ]} />}
-    done={({ changes }) => `Deleted ${plural(sum(changes, change => change.after - change.before)!, 'message')}.`}>
+    done={({ changes }) =>
+      `Deleted up to ${plural(sum(changes, change => change.after - change.before)!, 'message')}.`}>
     <Row>
       <Input name='below' label='First offset to keep' type='number' min={0} placeholder='Keep nothing' />
       <Input name='partition' label='Partition' type='number' min={0} placeholder='All' />

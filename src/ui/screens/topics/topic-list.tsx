@@ -19,7 +19,7 @@ export function TopicList (): VNode {
   const items = topics.data?.items
   return <Page
     title='Topics'
-    about='Message counts are offsets, so they include waiting delayed messages and markers.'
+    about='A topic can have fewer messages than offsets, because markers and removed messages have offsets too.'
     actions={<Opener kind='primary' icon='plus' dialog={<CreateTopic />}>Create topic</Opener>}>
     <Stats>
       <Stat label='Topics'>{count(topics.data?.total)}</Stat>
@@ -63,7 +63,7 @@ export function TopicList (): VNode {
               },
               numberColumn('Partitions', topic => topic.partitions, { width: 92, isMinor: true }),
               numberColumn('Replicas', topic => topic.replicas, { width: 84, isMinor: true }),
-              numberColumn('Messages', topic => topic.messages, { isMinor: true }),
+              numberColumn('Offsets', topic => topic.offsets, { isMinor: true }),
               numberColumn('Size', topic => topic.bytes, { width: 92, format: bytes, isMinor: true }),
               numberColumn('In', topic => topic.inRate, { width: 84, format: rate, isMinor: true }),
               numberColumn('Groups', topic => topic.groups.length, { width: 78, isMinor: true }),

@@ -44,7 +44,7 @@ export function Topic ({ name, tab = 'messages' }: { name: string, tab: string |
       {topic =>
         <>
           <Stats>
-            <Stat label='Messages' note='offsets, including delayed messages and markers'>{count(topic.messages)}</Stat>
+            <Stat label='Offsets' note='messages, markers and gaps'>{count(topic.offsets)}</Stat>
             <Stat label='Size'>{bytes(topic.bytes)}</Stat>
             <Stat label='Messages in'>{rate(topic.inRate)}</Stat>
             <Stat label='Partitions × replicas'>{count(topic.partitions.length)} × {topic.replicas}</Stat>
@@ -94,7 +94,7 @@ function TopicSettings ({ topic }: { topic: TopicDetails }): VNode {
         </Opener>} />
     <Card
       title='Delete'
-      hint={`The topic holds up to ${plural(topic.messages ?? 0, 'message')}. Deleted messages cannot be restored.`}
+      hint={`The topic holds up to ${plural(topic.offsets ?? 0, 'message')}. Deleted messages cannot be restored.`}
       actions={
         <>
           <Opener kind='danger' dialog={<Truncate topic={topic.name} />}>Delete messages</Opener>
