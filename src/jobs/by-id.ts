@@ -22,7 +22,9 @@ export async function deleteById (core: QueueCore, id: number): Promise<void> {
   const hold = core.held.byId(id)
   const handler = currentHandler.getStore()
   const isOwnHandler = handler?.job.id === id && handler.owners.includes(core)
-  const own = isOwnHandler ? handler.job : hold?.hasHandler === false ? hold.job : undefined
+  // A worker that has released or buried its job has not done it.
+  const isTaken = hold?.isTaken === true && (hold.outcome ?? deleted).to === 'deleted'
+  const own = isOwnHandler ? handler.job : isTaken ? hold.job : undefined
   if (own !== undefined) {
     if (await core.store(own, deleted)) return
     const job = await findJob(core.storage, id)
@@ -30,7 +32,7 @@ export async function deleteById (core: QueueCore, id: number): Promise<void> {
     return
   }
   // No status or parent shows how a job without a result has ended. Its token removes it from any storage.
-  if (hold !== undefined && hold.job.keepsResult !== true && await core.store(hold.job, deleted)) {
+  if (hold?.hasHandler === true && hold.job.keepsResult !== true && await core.store(hold.job, deleted)) {
     return hold.onCancelled?.()
   }
   const job = await findJob(core.storage, id)

@@ -10,6 +10,8 @@ export interface Hold {
   deadlineMs: number
   /** Whether a task's handler is working on the job. If so, the task watches the deadline and ends the hold. */
   hasHandler: boolean
+  /** Whether the program works on the job itself. A job that was just claimed may still be on its way to a handler. */
+  isTaken: boolean
   /** The last outcome that the worker requested. It stays valid if the storage does not respond. */
   outcome: Outcome | undefined
   /** Tells the handler that the job was cancelled. */
@@ -34,7 +36,8 @@ export class HeldJobs {
   /** Records that a job was reserved or touched just now. */
   hold (job: Job): Hold {
     const deadlineMs = systemClock.monotonicMs() + job.ttrMs
-    const hold = this.of(job) ?? { job, deadlineMs, hasHandler: false, outcome: undefined, onCancelled: undefined }
+    const hold = this.of(job) ??
+      { job, deadlineMs, hasHandler: false, isTaken: false, outcome: undefined, onCancelled: undefined }
     hold.deadlineMs = deadlineMs
     this.#holds.set(job.id, hold)
     if (this.#holds.size >= this.#cleanAt) {
@@ -42,6 +45,12 @@ export class HeldJobs {
       this.#cleanAt = Math.max(cleanAtMin, 2 * this.#holds.size)
     }
     return hold
+  }
+
+  /** Records that the program has reserved or touched the job without a task. */
+  take (job: Job): void {
+    const hold = this.of(job)
+    if (hold?.hasHandler === false) hold.isTaken = true
   }
 
   of (job: Job): Hold | undefined {

@@ -220,7 +220,9 @@ export class JobQueue {
     const names = checkedTopics(topics)
     checkedCount('count', count, returnedJobsMax)
     const timeoutMs = checkedDuration('timeout', options.timeout, 0)
-    return await this.#core.reserve(names, count, { timeoutMs, signal: options.signal })
+    const jobs = await this.#core.reserve(names, count, { timeoutMs, signal: options.signal })
+    for (const job of jobs) this.#core.held.take(job)
+    return jobs
   }
 
   /**
@@ -313,6 +315,7 @@ export class JobQueue {
     checkJob(job)
     const { progress } = options
     await this.#core.touch(job, progress === undefined ? undefined : checkedProgress(this.#core.storage, progress))
+    this.#core.held.take(job)
   }
 
   /** Makes one buried or delayed job ready, by its id. @throws RingMQError  NOT_FOUND */

@@ -25,6 +25,7 @@ const expected: Readonly<Record<string, RegExp>> = {
   'high-performance.mjs': /^200000 messages in [\d.]+ s: \d+ a second\n$/,
   'jobs-basic.mjs': /^3: for the boss\n2: daily\n1: monthly\n$/,
   'jobs-broker.mjs': /^true\norder 17: pack one lamp\norder 18: pack one book\n$/,
+  'jobs-control.mjs': /^indexed version 3\nthe export is cancelled\n$/,
   'jobs-flow.mjs':
     /^done holiday.zip: small-sea small-sand small-sun small-boat small-fish\ndone pets.zip: small-cat\nat most 2 photos/,
   'jobs-order-timeout.mjs': /^lamp was paid\nbook was not paid: cancelled\n$/,

@@ -1,4 +1,5 @@
 /** What tasks do with cancellations, missing results, nested jobs and stack traces, on the storage in memory. */
+import { once } from 'node:events'
 import t from 'tap'
 import { JobQueue, type JobStorage, MemoryStorage, PermanentError, Task, type TaskRun } from '../../src/jobs/index.ts'
 import { until } from '../until.ts'
@@ -48,7 +49,22 @@ t.test('a worker that deletes by id after its TTR completes its job', async t =>
   t.match(await queue.peek(root), { state: 'ready' })
 })
 
-t.test('while failed flows fill the budget, no parent succeeds with results that it has not missed', async t => {
+t.test('deleting by id cancels a job that is being buried, or is on its way to a handler', async t => {
+  await using queue = await new JobQueue().start()
+  const buried = await queue.put('a', '', { keep })
+  await Promise.all([queue.bury((await queue.reserve('a'))!), queue.delete(buried)])
+  t.strictSame(await queue.status(buried), { state: 'cancelled' })
+  for (let steps = 0; steps < 12; steps++) {
+    await using task = new Task<void>(queue, { topic: 'a', handler: (_, { signal }) => once(signal, 'abort') })
+    const id = await task.put(undefined, { keep })
+    task.start()
+    for (let left = steps; left > 0; left--) await undefined
+    await queue.delete(id)
+    t.strictSame(await queue.status(id), { state: 'cancelled' })
+  }
+})
+
+t.test('while failed flows fill the budget, no parent takes a dropped result for an empty one', async t => {
   const clock = new VirtualClock()
   await using queue = await new JobQueue({ storage: new MemoryStorage({ bytesMax: 400_000, clock }) }).start()
   const page = new Task(queue, { topic: 'page', retries: 0, onError, handler: (size: number) => 'x'.repeat(size) })
