@@ -57,6 +57,9 @@ const joinBytesMax = 4 * 1024 * 1024
 const utilizationMax = 0.8
 export const jobLimits = jobLimitsOf(heapBytesMax()) // lower in simulations
 
+/** Ticks are missed just after a start, before a counter's first sample, so a gauge shows them for this long. */
+const missedTicksShownMs = 15 * 60_000
+
 export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly context: ThreadContext<ReactorInit>
   readonly clock: Clock
@@ -89,6 +92,8 @@ export class PartitionFactory {
   #coordinators!: typeof Coordinators
   /** Loaded when a partition first needs it. */
   #Schedules: typeof Schedules | undefined
+  /** The monotonic time at which a schedule last missed ticks. */
+  #missedAt = 0
   readonly #stalls: StallWatch
   /** Limits the share of each turn that deliveries of pending messages take. */
   readonly #share: TurnShare
@@ -181,6 +186,7 @@ export class PartitionFactory {
       nextTickMs = Math.min(nextTickMs, status?.nextTickMs ?? Infinity)
     }
     row.set(metrics.schedules, count)
+    if (this.#options.clock.monotonicMs() > this.#missedAt + missedTicksShownMs) row.set(metrics.scheduleMissedTicks, 0)
     row.set(metrics.scheduleOverdueSeconds, (dateMs - nextTickMs) / 1000)
   }
 
@@ -449,8 +455,8 @@ export class PartitionFactory {
     }
   }
 
-  #scheduleSupportOf ({ topic, partition }: PartitionSpec): ScheduleSupport {
-    const { schedules, zones, logger, metrics: row } = this.#options
+  #scheduleSupportOf ({ topic, partition, featureLevel }: PartitionSpec): ScheduleSupport {
+    const { schedules, zones, clock, logger, metrics: row } = this.#options
     return {
       loaded: () => this.#Schedules,
       load: async () => {
@@ -461,13 +467,21 @@ export class PartitionFactory {
         }
       },
       zones,
+      featureLevel: () => Math.max(featureLevel, this.#options.featureLevel()),
       events: {
         ticked: (runs, droppedTicks) => {
           row.add(metrics.scheduleRuns, runs)
           row.add(metrics.scheduleDroppedTicks, droppedTicks)
         },
-        warn: (schedule, problem) =>
-          logger.warn({ topic, partition, schedule, problem }, 'schedule may run at wrong times')
+        missed: ticks => {
+          row.add(metrics.scheduleMissedTicks, ticks)
+          this.#missedAt = clock.monotonicMs()
+        },
+        warn: ({ name: schedule, tube }, problem) =>
+          logger.warn(
+            { topic, partition, ...tube !== '' && { tube }, schedule, problem },
+            'schedule drops ticks or may run at wrong times'
+          )
       }
     }
   }

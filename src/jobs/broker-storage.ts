@@ -10,7 +10,9 @@ import { RingMQError } from '../client/errors/error.ts'
 import type { Finished, JobClient, JobToFinish } from '../client/jobs/job-client.ts'
 import { sleep } from '../client/timers.ts'
 import { countsOf, seen, stored, storedChild, storedLimits, storedStatus, tubeOf } from './broker-jobs.ts'
-import type { AddedJob, Cancellation, JobSearch, SearchPage } from './storage-control.ts'
+import { listedSchedule, scheduledJob, storedSchedule } from './schedules/broker-schedules.ts'
+import { warnOfNamesake } from './schedules/schedule.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from './storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -240,24 +242,31 @@ export class BrokerStorage implements JobStorage {
     return tube?.limits == null ? {} : storedLimits(tube.limits)
   }
 
-  async setSchedule ({ name, job: { topic, ...job }, timing }: NewSchedule): Promise<void> {
-    const scheduled = { ...job, tube: tubeOf(topic) }
-    await this.#request(async client => await client.schedules.set(name, scheduled, timing), { full: fullErrors })
+  async setSchedule (schedule: NewSchedule): Promise<void> {
+    const [{ name, timing }, job] = [schedule, scheduledJob(schedule)]
+    const warn = (other: string): void => warnOfNamesake(schedule, other)
+    await this.#request(async client => await client.schedules.set(name, job, timing, warn), { full: fullErrors })
   }
 
-  async deleteSchedule (name: string): Promise<boolean> {
-    return await this.#request(async client => await client.schedules.delete(name))
+  async deleteSchedule (name: string, topic?: string): Promise<boolean> {
+    return await this.#request(async client => await client.schedules.delete(name, topic))
   }
 
   async listSchedules (): Promise<SeenSchedule[]> {
-    const schedules = await this.#request(async client => await client.schedules.list())
-    return schedules.map(({ name, tube, timing, nextRuns, droppedTicks }) => ({
-      name,
-      topic: tube,
-      timing,
-      nextTickMs: nextRuns[0]!.at.getTime(),
-      droppedTicks
-    }))
+    return (await this.#request(async client => await client.schedules.list())).map(listedSchedule)
+  }
+
+  async findSchedule (name: string, topic?: string): Promise<StoredSchedule | undefined> {
+    const found = await this.#request(async client => await client.schedules.find(name, topic))
+    return found && storedSchedule(found, found.job)
+  }
+
+  async setSchedulePaused (name: string, topic: string | undefined, isPaused: boolean): Promise<boolean> {
+    return await this.#request(async client => await client.schedules.setPaused(name, isPaused, topic))
+  }
+
+  async triggerSchedule (name: string, topic?: string): Promise<number | undefined> {
+    return await this.#request(async client => await client.schedules.trigger(name, topic), { full: fullErrors })
   }
 
   async #finish (job: JobToFinish, topic: string): Promise<boolean> {

@@ -86,7 +86,8 @@ export interface ScheduleControlStorage {
   findSchedule(name: string, topic?: string): Promise<StoredSchedule | undefined>
   /**
    * Pauses or resumes a schedule. The ticks during a pause neither run later nor count as dropped. A schedule that is
-   * set again stays paused, so that a deployment does not undo an operator's decision.
+   * set again stays paused, so that a deployment does not undo an operator's decision. Ticks that are overdue when the
+   * pause begins count as dropped.
    *
    * @returns false if there is no such schedule
    */

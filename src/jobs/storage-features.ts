@@ -172,7 +172,7 @@ export interface SeenSchedule {
   readonly name: string
   readonly topic: string
   readonly timing: Timing
-  /** The time of the next tick, in milliseconds since 1970. */
+  /** The next tick, in milliseconds since 1970. During a pause, it is the one that resuming now would run. */
   readonly nextTickMs: number
   /** How many ticks put no job, because they were missed or the last run had not ended. */
   readonly droppedTicks: number
@@ -189,14 +189,16 @@ export interface SeenSchedule {
  *   are one atomic change, so each tick runs once, however many processes sweep.
  * - The job of a tick has the `uniqueId` `NAME@TICK`. If that is taken, the tick only advances the schedule.
  *   The job is returned with `schedule`, unlike one that a program has put with such a `uniqueId`.
- * - With `overlap: 'skip'`, a tick is dropped while the last run is delayed, ready or reserved. In a former topic of
- *   the schedule, only a reserved run counts.
+ * - With `overlap: 'skip'`, a tick that falls due while the last run is `pending` is dropped. The ticks that are due
+ *   together after an outage wait for each other instead, and their lateness is judged when the first of them runs.
+ * - A name belongs to its topic. The same name in another topic is another schedule.
  * - While the storage is full, ticks wait, and count as missed once they are later than the window.
  */
 export interface ScheduleStorage {
   /**
    * Creates or replaces a schedule. If it ticks at the same times as before, its next tick stays, even if that is
-   * overdue. The last run and the count of dropped ticks stay in any case.
+   * overdue. Otherwise its overdue ticks merge into the newest, which stays due. The last run and the count of dropped
+   * ticks stay in any case.
    *
    * @throws RingMQError  QUEUE_FULL if there are too many schedules
    */

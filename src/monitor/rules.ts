@@ -165,6 +165,17 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       check: above('scheduleOverdue', overdue),
       summary: (broker, seconds) => `A schedule on broker ${broker} is ${span(seconds)} overdue`
     },
+    ScheduleTicksMissed: {
+      ...own,
+      severity: 'warning',
+      condition: 'A schedule has dropped ticks in the last 15 minutes because they were too late',
+      remedy:
+        'The log names the schedules. "ringmq schedule trigger" runs one now, and a longer window keeps its ticks.',
+      forMs: 0,
+      promql: 'ringmq_schedule_missed_ticks > 0',
+      check: above('missedTicks', 0),
+      summary: (broker, ticks) => `Schedules on broker ${broker} have missed ${ticks} of their ticks`
+    },
     GroupLagRising: {
       severity: 'warning',
       resource: 'group',

@@ -15,6 +15,7 @@ type RuleInput =
   'quarantined' |
   'routingFailures' |
   'scheduleOverdue' |
+  'missedTicks' |
   'inDoubt' |
   'hanging' |
   'certificateLeft' |

@@ -33,6 +33,13 @@ const numberTags = {
   lastTickMs: 20,
   /** 1 for a job that a schedule has put. Its idempotency key names the tick. */
   isRun: 21,
+  /** 1 for a paused schedule. This column and the next three need feature level 14. */
+  isPaused: 22,
+  /** 1 for a schedule whose body holds packed jobs. */
+  isPacked: 23,
+  /** The backlog of a schedule, see base/timing/progression.ts. */
+  backlogMs: 24,
+  freshMs: 25,
   /** Where a compressed body lies in its pack, see packs.ts. */
   pack: 26,
   /** How long a job may stay buried. */

@@ -84,6 +84,7 @@ import { ownAcls } from './apis/own-acls.ts'
 import { produce } from './apis/produce.ts'
 import { saslAuthenticate } from './apis/sasl-authenticate.ts'
 import { saslHandshake } from './apis/sasl-handshake.ts'
+import { scheduleControl } from './apis/schedule-control.ts'
 import { scheduleDelete } from './apis/schedule-delete.ts'
 import { scheduleList } from './apis/schedule-list.ts'
 import { scheduleSet } from './apis/schedule-set.ts'
@@ -165,6 +166,7 @@ export const apis = {
   scheduleSet,
   scheduleDelete,
   scheduleList,
+  scheduleControl,
   delayedRelease,
   jobPut,
   jobReserve,

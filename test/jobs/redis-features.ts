@@ -61,18 +61,20 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
   featureConformance(t, start, ['results', 'flows', 'schedules', 'control'])
   sharedFeatures(t, start, isCluster ? ['a'] : ['a', '{订}:'])
 
-  t.test('programs that set one schedule on different topics at once leave it on one', async t => {
+  t.test('programs that set and delete one name at once leave no schedule that is listed and silent', async t => {
     const subject = await start(t)
     const storages = [await connect(t), await connect(t), await connect(t)]
     const topics = ['a', 'b', 'c']
     await Promise.all(storages.map(async (storage, index) => {
-      for (let round = 0; round < 10; round++) await storage.setSchedule(reportOn(topics[(index + round) % 3]!))
+      for (let round = 0; round < 10; round++) {
+        await storage.deleteSchedule('report', topics[round % 3])
+        await storage.setSchedule(reportOn(topics[(index + round) % 3]!))
+      }
     }))
-    const listed = await storages[0]!.listSchedules()
+    const listed = (await storages[0]!.listSchedules()).map(({ topic }) => topic)
     await subject.advance(2 * hourMs)
-    t.equal(listed.length, 1)
-    await storages[0]!.sweep(topics)
-    t.same((await take(storages[0]!, topics, 9)).map(job => job.topic), [listed[0]!.topic])
+    t.not(listed.length, 0)
+    t.same((await take(storages[0]!, topics, 9)).map(job => job.topic).sort(), listed.sort())
   })
 
   t.test('a record that a crash has left in the former topic does not tick', async t => {
@@ -86,7 +88,7 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
     t.match(await storage.listSchedules(), { length: 1, 0: { topic: 'b' } })
   })
 
-  t.test('a schedule keeps its tick, whichever request fails while it changes its topic', async t => {
+  t.test('a new schedule exists fully or not at all, whichever request fails', async t => {
     const subject = await start(t)
     const storage = await connect(t)
     const { runAt } = RedisTopics.prototype
@@ -97,16 +99,14 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
     }
     await storage.setSchedule(reportOn('a'))
     for (let requests = 0, isSet = false; !isSet; requests++) {
-      await subject.advance(24 * hourMs)
       left = requests
       isSet = await storage.setSchedule(reportOn('b')).then(() => true, () => false)
       left = Infinity
-      await subject.advance(61_000)
-      const jobs = await take(storage, ['a', 'b'], 9)
-      t.equal(jobs.length, 1, `after ${requests} requests`)
-      t.same((await storage.listSchedules()).map(({ topic }) => topic), jobs.map(({ topic }) => topic))
+      await subject.advance(24 * hourMs)
+      const jobs = await take(storage, 'b', 9)
+      t.equal((await storage.listSchedules()).length, 1 + jobs.length, `after ${requests} requests`)
+      t.equal(await storage.deleteSchedule('report', 'b'), jobs.length === 1)
       for (const job of jobs) await end(storage, job, resultOf(''))
-      await storage.setSchedule(reportOn('a'))
     }
   })
 

@@ -66,6 +66,8 @@ export interface NewJobsOptions extends JobParts {
 }
 
 export class NewJobs {
+  /** The rows that only remember calls which have changed schedules. */
+  scheduleReceipts = 0
   readonly #options: NewJobsOptions
   #ofTurn: PutInFlight[] = []
   #inFlight: PutInFlight[] = []
@@ -209,18 +211,26 @@ export class NewJobs {
     return this.#limitError([anyRun], 0) === ErrorCode.NONE
   }
 
+  /** Whether the limits allow the jobs of a scheduled flow. */
+  hasCapacityFor (jobs: readonly NewJob[]): boolean {
+    const { tubes, jobLimits: { keysMax } } = this.#options
+    const newKeys = this.#newKeysOf(jobs)
+    return this.#limitError(jobs, this.#newTubesOf(jobs)) === ErrorCode.NONE &&
+      (newKeys === 0 || tubes().keyCount + this.#keys + newKeys <= keysMax)
+  }
+
   /**
-   * Counts a job that a schedule puts in a batch of its own, and takes its idempotency key.
+   * Counts the jobs that a schedule puts in a batch of its own, and takes their root's idempotency key.
    * @returns a function to call once the store has applied that batch, or undefined if the key is taken
    */
-  admit (tube: string, idempotencyKey: string): (() => void) | undefined {
+  admit (tube: string, idempotencyKey: string, count: number): (() => void) | undefined {
     const key = scopedKey(tube, idempotencyKey)
     if (this.#waiting.has(key) || this.#options.rows().jobs!.findByKey(tube, idempotencyKey) !== -1) return undefined
     const waiting: Array<() => void> = []
     this.#waiting.set(key, waiting)
-    this.#count++
+    this.#count += count
     return () => {
-      this.#count--
+      this.#count -= count
       this.#waiting.delete(key)
       for (const again of waiting) again()
     }
@@ -252,7 +262,9 @@ export class NewJobs {
     const { store, limits, results, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
     const { rows } = store()
     const { tubeCount, idempotencyKeysBytes } = rows.jobs!
-    const isFull = rows.count - rows.countIn(RowState.receipt) - results.expiringCount + this.#count + jobs.length >
+    const isFull =
+      rows.count - rows.countIn(RowState.receipt) - this.scheduleReceipts - results.expiringCount + this.#count +
+          jobs.length >
         limits().pendingRowsMax ||
       (newTubes > 0 && tubeCount + this.#tubes + newTubes > tubesMax) ||
       (idempotencyKeysBytes >= idempotencyKeysBytesMax && jobs.some(({ ownId }) => ownId !== ''))

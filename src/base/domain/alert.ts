@@ -12,6 +12,7 @@ export const ruleNames = [
   'DeliveriesLate',
   'DeliveriesOverdue',
   'SchedulesOverdue',
+  'ScheduleTicksMissed',
   'GroupLagRising',
   'JobsWaiting',
   'DeadLetters',

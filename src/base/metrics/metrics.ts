@@ -316,6 +316,10 @@ export const metrics = {
     'schedule_dropped_ticks_total',
     'Ticks of schedules that did not run, because they were missed or the last run had not ended'
   ),
+  scheduleMissedTicks: gauge(
+    'schedule_missed_ticks',
+    'Ticks that were recently dropped because they were too late; it returns to 0 after 15 minutes without any'
+  ),
   scheduleOverdueSeconds: gauge(
     'schedule_overdue_seconds',
     'How long the oldest due tick has waited, for example for a full disk or queue',

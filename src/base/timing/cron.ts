@@ -18,6 +18,10 @@ const stepsMax = 100
 /** A parsed expression takes 55 KB, so schedules share a few and parse the others again. */
 const parsedMax = 32
 const parsed = new Map<string, Croner.Cron>()
+/** The hours, minutes and seconds that each parsed expression matches. */
+const timeFields = new WeakMap<Croner.Cron, TimeFields>()
+
+type TimeFields = readonly [hours: number[], minutes: number[], seconds: number[]]
 
 const nicknames: ReadonlyMap<string, string> = new Map([
   ['@yearly', '0 0 1 1 *'],
@@ -28,6 +32,9 @@ const nicknames: ReadonlyMap<string, string> = new Map([
   ['@midnight', '0 0 * * *'],
   ['@hourly', '0 * * * *']
 ])
+
+/** The fields from last to first, without the two that may be `?`. */
+const definiteFields = [undefined, 'month', undefined, 'hour', 'minute', 'second']
 
 /** Cron knows weekdays and months only by their first three letters. */
 const longNames = new RegExp(
@@ -53,7 +60,10 @@ export function cronProblem (cron: string): string | undefined {
   // croner would take it for a date.
   if (cron.includes(':')) return 'hours and minutes are separate fields, so 09:30 is written 30 9 * * *'
   // Some schedulers put a year last. Read with seconds first, their daily expressions would run every hour.
-  if (fields.at(-2) === '?') return 'the month cannot be ?; six fields begin with seconds, and have no year'
+  const misplaced = fields.toReversed().map((field, index) => field.includes('?') && definiteFields[index]).find(
+    Boolean
+  )
+  if (misplaced) return `the ${misplaced} cannot be ?; six fields begin with seconds, and have no year`
   try {
     parse(cron)
     return undefined
@@ -92,6 +102,47 @@ export function nextCronTick (cron: string, zone: Zone, afterMs: number): number
     else return tickMs
   }
   return Infinity
+}
+
+/**
+ * Finds the last tick of a tick's local day by arithmetic, up to `untilMs` and before any change of the UTC offset.
+ * @returns that tick, and how many ticks it is after the given one
+ */
+export function lastTickOfDay (cron: string, zone: Zone, tickMs: number, untilMs: number): [ms: number, count: number] {
+  const offsetMs = zone(tickMs)
+  // A tick at the end of a skipped hour need not match the expression.
+  if (zone(tickMs - 1) !== offsetMs) return [tickMs, 0]
+  const midnightMs = tickMs - (tickMs + offsetMs) % dayMs
+  let endMs = Math.min(untilMs, midnightMs + dayMs - 1)
+  if (zone(endMs) !== offsetMs) endMs = changeBetween(zone, tickMs, endMs) - 1
+  const [hours, minutes, seconds] = timeFieldsOf(cron)
+  const perHour = minutes.length * seconds.length
+  const tickAt = (index: number): number => {
+    const minute = 60 * hours[Math.floor(index / perHour)]! + minutes[Math.floor(index % perHour / seconds.length)]!
+    return midnightMs + 1000 * (60 * minute + seconds[index % seconds.length]!)
+  }
+  const lastIndexUntil = (ms: number): number => {
+    let last = 0
+    for (let end = hours.length * perHour; end - last > 1;) {
+      const middle = (last + end) >> 1
+      if (tickAt(middle) <= ms) last = middle
+      else end = middle
+    }
+    return last
+  }
+  const last = lastIndexUntil(endMs)
+  return [tickAt(last), last - lastIndexUntil(tickMs)]
+}
+
+function timeFieldsOf (cron: string): TimeFields {
+  const calendar = parse(cron)
+  if (!timeFields.has(calendar)) {
+    const { CronPattern } = loadPackage<typeof Croner>('croner')
+    const { hour, minute, second } = new CronPattern(cron, undefined, { sloppyRanges: true })
+    const matching = (flags: number[]): number[] => [...flags.keys()].filter(value => flags[value] !== 0)
+    timeFields.set(calendar, [matching(hour), matching(minute), matching(second)])
+  }
+  return timeFields.get(calendar)!
 }
 
 /** Returns the first whole second at which the zone has the offset that it has at `untilMs`. */

@@ -9,7 +9,7 @@
  *                 one runs, or none           one per step        position
  * ```
  */
-import { isHourly, nextCronTick } from './cron.ts'
+import { isHourly, lastTickOfDay, nextCronTick } from './cron.ts'
 import { hasSameTicks, type Timing } from './timing.ts'
 import { systemZones, utc, type Zone, type ZoneTable } from './zones.ts'
 
@@ -19,7 +19,7 @@ export interface Position {
   readonly dueMs: number
   /** The zone's UTC offset at that tick, according to the process that computed it. */
   readonly utcOffsetMs: number
-  /** The moment after which that tick was searched. */
+  /** The moment after which that tick was searched. For a tick of a former timing, it is the moment of the change. */
   readonly sinceMs: number
 }
 
@@ -34,6 +34,8 @@ export interface Step {
 
 /** A position that is further ahead of the clock than this was computed by a wrong clock. */
 export const aheadMsMax = 3 * 3_600_000
+/** A position that is further ahead than this causes a warning, because its schedule is silent meanwhile. */
+export const skewMsMax = 5000
 export const countedTicksMax = 1000
 /** The due time of a schedule without a next tick: the end of the year 9999. */
 const neverMs = Date.UTC(9999, 11, 31)
@@ -66,24 +68,24 @@ export class Timetable {
    */
   start (nowMs: number, previous?: { readonly timing: Timing, readonly position: Position }): Position {
     if (previous !== undefined && hasSameTicks(previous.timing, this.timing)) return previous.position
-    return this.#after(Math.max(nowMs, previous?.position.sinceMs ?? 0), 0)
+    return this.after(Math.max(nowMs, previous?.position.sinceMs ?? 0), 0)
   }
 
   /** Takes one step from a position that {@link isDue}. The next position may be due as well. */
   step (position: Position, nowMs: number): Step {
     if (isAhead(position, nowMs)) {
-      return { tickMs: undefined, droppedTicks: 0, next: this.#after(nowMs, position.utcOffsetMs) }
+      return { tickMs: undefined, droppedTicks: 0, next: this.after(nowMs, position.utcOffsetMs) }
     }
     const missedUntilMs = nowMs - this.timing.windowMs
     if (position.dueMs > missedUntilMs) return { tickMs: position.dueMs, droppedTicks: 0, next: this.next(position) }
-    const { last, count } = this.#lastUntil(position, missedUntilMs)
+    const { last, count } = this.lastUntil(position, missedUntilMs)
     const runs = this.timing.missed === 'once'
     return { tickMs: runs ? last.dueMs : undefined, droppedTicks: runs ? count - 1 : count, next: this.next(last) }
   }
 
   /** Returns the position that follows this one. */
   next (position: Position): Position {
-    return this.#after(position.dueMs + this.zoneLagMs(position), position.utcOffsetMs)
+    return this.after(Math.max(position.dueMs + this.zoneLagMs(position), position.sinceMs), position.utcOffsetMs)
   }
 
   /**
@@ -102,7 +104,8 @@ export class Timetable {
     return this.#zone?.(atMs) ?? position.utcOffsetMs
   }
 
-  #after (sinceMs: number, storedOffsetMs: number): Position {
+  /** Returns the first tick after a moment. @param storedOffsetMs  stands in for a zone that the table lacks */
+  after (sinceMs: number, storedOffsetMs: number): Position {
     const { cron, everyMs, offsetMs } = this.timing
     const zone = this.#zone ?? (() => storedOffsetMs)
     const dueMs = cron === ''
@@ -112,23 +115,26 @@ export class Timetable {
   }
 
   /** Finds the last tick from `first` up to `untilMs` (inclusive), and counts the ticks. */
-  #lastUntil (first: Position, untilMs: number): { last: Position, count: number } {
+  lastUntil (first: Position, untilMs: number): { last: Position, count: number } {
     const { cron, everyMs } = this.timing
-    if (cron === '') {
-      const last = this.#after(untilMs - everyMs, 0)
-      return { last, count: (last.dueMs - first.dueMs) / everyMs + 1 }
-    }
-    let last = first
-    for (let count = 1; count < countedTicksMax; count++) {
+    const zone = this.#zone ?? (() => first.utcOffsetMs)
+    let [last, count] = [first, 1]
+    while (count < countedTicksMax) {
       const next = this.next(last)
       if (next.dueMs > untilMs) return { last, count }
-      last = next
+      if (cron === '') {
+        last = this.after(untilMs - everyMs, 0)
+        return { last, count: (last.dueMs - next.dueMs) / everyMs + 2 }
+      }
+      const [dueMs, further] = lastTickOfDay(cron, zone, next.dueMs, untilMs)
+      last = { ...next, dueMs }
+      count += 1 + further
     }
     // Bisect the rest. There is no tick after `endMs`, up to `untilMs`.
-    for (let endMs = untilMs; last.dueMs < endMs;) {
+    for (let endMs = untilMs; this.next(last).dueMs <= endMs;) {
       const middleMs = Math.floor((last.dueMs + endMs) / 2)
-      const next = this.#after(middleMs, last.utcOffsetMs)
-      if (next.dueMs <= endMs) last = next
+      const next = this.after(middleMs, last.utcOffsetMs)
+      if (next.dueMs <= endMs) last = { ...next, dueMs: lastTickOfDay(cron, zone, next.dueMs, endMs)[0] }
       else endMs = middleMs
     }
     return { last, count: countedTicksMax }

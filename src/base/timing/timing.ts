@@ -17,7 +17,7 @@ export interface Timing {
   readonly windowMs: number
   /** Whether older ticks merge into one run, or are dropped. */
   readonly missed: typeof missedPolicies[number]
-  /** Whether a tick is dropped while the job of the last run is ready, delayed or reserved. */
+  /** Whether a tick is dropped while the job of the last run is pending. */
   readonly overlap: typeof overlapPolicies[number]
 }
 
@@ -66,6 +66,16 @@ export function tickOfRunKey (key: string): JobTick {
   const at = key.lastIndexOf('@')
   return { name: key.slice(0, at), tickMs: Number(key.slice(at + 1)) }
 }
+
+/** Says that a name alone does not identify a schedule. */
+export const ambiguityText = (name: string, [first, second]: readonly string[]): string =>
+  `both ${JSON.stringify(first)} and ${JSON.stringify(second)} have a schedule ${JSON.stringify(name)}: ` +
+  'choose one with the option topic, or with --tube on the command line'
+
+/** Warns of a new schedule whose name is in use elsewhere, in case the program has meant to move that one. */
+export const namesakeText = (name: string, topic: string, other: string): string =>
+  `the schedule ${JSON.stringify(name)} of ${JSON.stringify(topic)} is new, and the one of ${JSON.stringify(other)} ` +
+  'keeps running: delete that one if you meant to move it'
 
 /** Returns why a schedule cannot have this name, or undefined if it can. */
 export function scheduleNameProblem (name: string): string | undefined {

@@ -2,6 +2,7 @@
 import { jobsTopic } from '../../base/domain/internal-topics.ts'
 import {
   missedPolicies,
+  namesakeText,
   overlapPolicies,
   scheduleNameProblem,
   type Timing,
@@ -59,9 +60,7 @@ export async function setSchedule (session: Session, flags: ScheduleFlags, [name
     const job = { ...parseJobShape(place.tube, flags), body: Buffer.from(value) }
     await cluster.brokers()
     const { schedules } = new JobClient(cluster)
-    const oldTube = await schedules.tubeOf(name!) ?? place.tube
-    schedule = await schedules.set(name!, job, timing)
-    if (oldTube !== place.tube) printNote(`moved ${name} from tube ${oldTube}: a name is unique across all tubes`)
+    schedule = await schedules.set(name!, job, timing, other => printNote(namesakeText(name!, place.tube, other)))
   } else {
     const message = { ...place, value, key, headers: Object.fromEntries(header.map(parseHeader)) }
     await cluster.brokers()

@@ -166,7 +166,7 @@ export class JobClient {
     this.#cluster = cluster
     this.#waits = new JobWaits(cluster)
     this.#requests = new JobRequests(cluster)
-    this.schedules = new JobSchedules(this.#requests, cluster.username)
+    this.schedules = new JobSchedules(this.#requests, cluster)
   }
 
   /**

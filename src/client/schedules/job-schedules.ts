@@ -1,18 +1,24 @@
-/** Sets, deletes and lists the schedules of a cluster's job queue. A name is unique across all tubes. */
+/** The requests for the schedules of a cluster's job queue. A name is unique in its tube. */
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Timing } from '../../base/timing/timing.ts'
-import type { RequestToWrite } from '../../protocol/api.ts'
+import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { scheduleControl } from '../../protocol/apis/schedule-control.ts'
 import { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'
 import { scheduleList } from '../../protocol/apis/schedule-list.ts'
 import { scheduleSet } from '../../protocol/apis/schedule-set.ts'
+import type { Cluster } from '../cluster/cluster.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
 import { check } from '../errors/broker-error.ts'
+import { RingMQError } from '../errors/error.ts'
 import type { JobRequests } from '../jobs/job-requests.ts'
+import { retryTokens } from '../jobs/retry-tokens.ts'
 import {
   allPages,
   type ScheduleApi,
   type SchedulePage,
   type ScheduleRow,
-  schedulesFeature,
+  featureOf,
+  wasFound,
   tickOf
 } from './schedule-pages.ts'
 import type { Schedule, ScheduleTick } from './schedule.ts'
@@ -25,6 +31,17 @@ export interface ScheduledJob {
   readonly ttrMs: number
   readonly key?: string | undefined
   readonly keepMs?: number | undefined
+  readonly keepFailedMs?: number | undefined
+  /** Makes the job the root of a flow. */
+  readonly flow?:
+    { readonly descendants: readonly ScheduledChild[], readonly onChildFailure: 'fail' | 'run' } |
+    undefined
+}
+
+export interface ScheduledChild extends Omit<ScheduledJob, 'flow'> {
+  readonly delayMs: number
+  /** The index of a later descendant, or their number for the root. */
+  readonly parent?: number | undefined
 }
 
 export interface JobSchedule extends Omit<Schedule, 'topic' | 'partition' | 'lastRun'> {
@@ -32,62 +49,105 @@ export interface JobSchedule extends Omit<Schedule, 'topic' | 'partition' | 'las
   readonly lastRun: (ScheduleTick & { readonly jobId: number }) | null
 }
 
+const policies = [undefined, 'fail', 'run'] as const
+
+/** Without a tube, a method takes the only schedule with the name, or fails with INVALID_ARGUMENT. */
 export class JobSchedules {
   readonly #requests: JobRequests
-  readonly #user: string | undefined
+  readonly #cluster: Cluster
 
-  /** @param user  the user's name, for the message of a denial */
-  constructor (requests: JobRequests, user: string | undefined) {
+  constructor (requests: JobRequests, cluster: Cluster) {
     this.#requests = requests
-    this.#user = user
+    this.#cluster = cluster
   }
 
-  async set (name: string, job: ScheduledJob, timing: Timing): Promise<JobSchedule> {
-    const { tube, body: value, priority, ttrMs, key: jobKey, keepMs } = job
-    const request = { name, timing, tube, value, priority, ttrMs, jobKey, keepMs }
-    return describe((await this.#request(scheduleSet, 'Write', request)).schedules[0]!)
+  /** @param onNamesake  called if the schedule is new, and another tube that the client may read has its name too */
+  async set (
+    name: string,
+    job: ScheduledJob,
+    timing: Timing,
+    onNamesake?: (tube: string) => void
+  ): Promise<JobSchedule> {
+    const { tube, body: value, priority, ttrMs, key: jobKey, keepMs, keepFailedMs, flow } = job
+    const ofFlow = flow && { ...flow, onChildFailure: policies.indexOf(flow.onChildFailure) }
+    const request = { name, timing, tube, value, priority, ttrMs, jobKey, keepMs, keepFailedMs, ...ofFlow }
+    const { schedules, otherTube } = await this.#request(scheduleSet, 'Write', request, Boolean(flow ?? keepFailedMs))
+    if (otherTube !== '') onNamesake?.(otherTube)
+    return describe(schedules[0]!)
   }
 
-  /** Returns whether there was such a schedule. @param tube  the tube that it must belong to; any by default */
+  /** Returns whether there was such a schedule. */
   async delete (name: string, tube = ''): Promise<boolean> {
-    return (await this.#request(scheduleDelete, 'Delete', { name, tube })).schedules.length > 0
+    return wasFound(await this.#request(scheduleDelete, 'Delete', { name, tube }))
   }
 
   /** Lists the schedules of a tube, or of all tubes that the client may read, by name. */
   async list (tube = ''): Promise<JobSchedule[]> {
-    const rows = await allPages(async after => await this.#request(scheduleList, 'Read', { after, tube }))
+    const rows = await allPages(async last => await this.#request(scheduleList, 'Read', { ...last, tube }))
     return rows.map(describe)
   }
 
-  /** Returns the tube of a schedule, or undefined if the client may read none with this name. */
-  async tubeOf (name: string): Promise<string | undefined> {
-    // A prefix sorts shortly before the name, so one page is nearly always enough.
-    for (let after = [...name].slice(0, -1).join('');;) {
-      const { schedules, hasMore } = await this.#request(scheduleList, 'Read', { after, tube: '' })
-      const row = schedules.find(row => row.name >= name)
-      if (row !== undefined || !hasMore) return row?.name === name ? row.tube : undefined
-      after = schedules.at(-1)!.name
+  async find (name: string, tube = ''): Promise<JobSchedule & { readonly job: ScheduledJob } | undefined> {
+    const { schedules, template } = await this.#request(scheduleControl, 'Read', { name, tube, action: 'show' })
+    if (template === null) return undefined
+    const onChildFailure = policies[template.onChildFailure]
+    const descendants = template.descendants.map(job => ({ ...jobOf(job), delayMs: job.delayMs, parent: job.parent }))
+    const root = jobOf({ ...template, body: template.value!, key: template.jobKey })
+    return {
+      ...describe(schedules[0]!),
+      job: { ...root, ...onChildFailure && { flow: { descendants, onChildFailure } } }
     }
+  }
+
+  /** Returns whether there is such a schedule. */
+  async setPaused (name: string, isPaused: boolean, tube = ''): Promise<boolean> {
+    return wasFound(
+      await this.#request(scheduleControl, 'Alter', { name, tube, action: isPaused ? 'pause' : 'resume' })
+    )
+  }
+
+  /** Returns the id of the new job, or undefined if there is no such schedule. */
+  async trigger (name: string, tube = ''): Promise<number | undefined> {
+    return (await this.#request(scheduleControl, 'Write', { name, tube, action: 'trigger' })).run || undefined
   }
 
   async #request<A extends ScheduleApi> (
     api: A,
     right: string,
-    request: RequestToWrite<A> & { readonly tube: string }
-  ): Promise<SchedulePage> {
-    return await this.#requests.withLeader(async connection => {
-      const response: SchedulePage = await requestExtension(connection, api, request, schedulesFeature)
-      const { errorCode, errorMessage } = response
-      // The leader's denial is about the tube of an existing schedule, which need not be the request's.
-      const isOwnTube = request.tube !== '' && errorMessage?.includes('schedule') !== true
-      check(errorCode, errorMessage, isOwnTube ? { tube: [right, request.tube], user: this.#user } : {})
+    fields: RequestToWrite<A> & { readonly tube: string },
+    needsControl = false
+  ): Promise<ResponseToRead<A>> {
+    const { timeoutMs, username: user } = this.#cluster
+    const tokens = retryTokens(timeoutMs)
+    return await this.#requests.withLeader(async (connection, isRetry) => {
+      const request = { ...fields, retry: tokens(isRetry) }
+      const response = await (needsControl
+        ? connection.request(api, api.versions[1], request)
+        : requestExtension(connection, api, request, featureOf(api)))
+      const { errorCode, errorMessage }: SchedulePage = response
+      if (errorCode === ErrorCode.INVALID_REQUEST && api !== scheduleSet) {
+        throw new RingMQError('INVALID_ARGUMENT', errorMessage!)
+      }
+      // The leader's denials are about tubes that the request does not name as its own.
+      const isOwnTube = fields.tube !== '' && errorMessage?.includes('schedule') !== true
+      check(errorCode, errorMessage, isOwnTube ? { tube: [right, fields.tube], user } : {})
       return response
-    }, {})
+    }, { needsControl })
   }
 }
 
+const jobOf = ({ tube, body, priority, ttrMs, key, keepMs, keepFailedMs }: ScheduledJob): ScheduledJob => ({
+  tube,
+  body: Buffer.from(body),
+  priority,
+  ttrMs,
+  ...key !== '' && { key },
+  ...keepMs !== 0 && { keepMs },
+  ...keepFailedMs !== 0 && { keepFailedMs }
+})
+
 function describe (
-  { name, tube, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes }: ScheduleRow
+  { name, tube, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, isPaused }: ScheduleRow
 ): JobSchedule {
   return {
     name,
@@ -96,6 +156,7 @@ function describe (
     nextRuns: nextTicks.map(tickOf),
     lastRun: lastRun < 0 ? null : { ...tickOf(lastTick), jobId: lastRun },
     droppedTicks,
-    bytes
+    bytes,
+    ...isPaused && { isPaused }
   }
 }

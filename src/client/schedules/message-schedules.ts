@@ -1,7 +1,8 @@
-/** Sets, deletes and lists the schedules of topics. Each request may be repeated after a change of leader. */
+/** The requests for the schedules of topics. Each may be repeated after a change of leader. */
 import { bytesOrNull } from '../../base/buffers.ts'
 import type { Timing } from '../../base/timing/timing.ts'
-import type { RequestToWrite } from '../../protocol/api.ts'
+import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
+import { scheduleControl } from '../../protocol/apis/schedule-control.ts'
 import { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'
 import { scheduleList } from '../../protocol/apis/schedule-list.ts'
 import { scheduleSet } from '../../protocol/apis/schedule-set.ts'
@@ -11,17 +12,19 @@ import { requestExtension } from '../cluster/extension-apis.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 import { retrying } from '../deadlines.ts'
 import { BrokerError, checkTopic, isDenial } from '../errors/broker-error.ts'
-import { invalidArgument } from '../errors/error.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
+import { retryTokens } from '../jobs/retry-tokens.ts'
 import { namedPartition } from '../producer/message-to-send.ts'
 import {
   allPages,
   type ScheduleApi,
   type SchedulePage,
   type ScheduleRow,
-  schedulesFeature,
+  featureOf,
+  wasFound,
   tickOf
 } from './schedule-pages.ts'
-import type { Schedule, ScheduleName } from './schedule.ts'
+import type { Schedule, ScheduleName, ScheduleWithMessage } from './schedule.ts'
 
 type Right = 'Read' | 'Write'
 
@@ -62,14 +65,36 @@ export class MessageSchedules {
   }
 
   /** Returns whether there was such a schedule. */
-  async delete ({ topic, name, partition }: ScheduleName): Promise<boolean> {
-    return await this.#admit(async () => {
-      const deleted = await inEach(
-        await this.#partitions('Write', topic, partition),
-        async partition => (await this.#request(scheduleDelete, 'Write', { topic, partition, name })).schedules
-      )
-      return deleted.length > 0
-    })
+  async delete (schedule: ScheduleName): Promise<boolean> {
+    return (await this.#inAll('Write', schedule, async place => await this.#request(scheduleDelete, 'Write', place)))
+      .length > 0
+  }
+
+  /** Returns whether there is such a schedule. */
+  async setPaused (schedule: ScheduleName, isPaused: boolean): Promise<boolean> {
+    return (await this.#control(schedule, isPaused ? 'pause' : 'resume')).length > 0
+  }
+
+  /** Returns where the messages are stored: one for each partition that has the schedule. */
+  async trigger (schedule: ScheduleName): Promise<Array<{ partition: number, offset: number }>> {
+    return (await this.#control(schedule, 'trigger')).map(({ partition, run }) => ({ partition, offset: run }))
+  }
+
+  /** @throws RingMQError  INVALID_ARGUMENT if several partitions have the schedule, and none is given */
+  async find (schedule: ScheduleName): Promise<ScheduleWithMessage | undefined> {
+    const [found, other] = await this.#control(schedule, 'show')
+    if (found === undefined) return undefined
+    if (other !== undefined) {
+      const both = `partitions ${found.partition} and ${other.partition}`
+      throw new RingMQError('INVALID_ARGUMENT', `${both} have a schedule ${schedule.name}: name the partition`)
+    }
+    const { key, value, headers } = found.template!
+    return {
+      ...describe(schedule.topic, found.partition, found.schedules[0]!),
+      key: key && Buffer.from(key),
+      value: value && Buffer.from(value),
+      headers: headers.map(({ key, value }) => ({ key, value: value && Buffer.from(value) }))
+    }
   }
 
   /** Lists the schedules of a topic, or of all topics that the client may read, by topic, partition and name. */
@@ -92,8 +117,34 @@ export class MessageSchedules {
   }
 
   async listPartition (topic: string, partition: number): Promise<Schedule[]> {
-    const rows = await allPages(async after => await this.#request(scheduleList, 'Read', { topic, partition, after }))
+    const rows = await allPages(async last => await this.#request(scheduleList, 'Read', { topic, partition, ...last }))
     return rows.map(row => describe(topic, partition, row))
+  }
+
+  async #control (
+    schedule: ScheduleName,
+    action: string
+  ): Promise<Array<ResponseToRead<typeof scheduleControl> & { partition: number }>> {
+    const right = action === 'show' ? 'Read' : 'Write'
+    return await this.#inAll(
+      right,
+      schedule,
+      async place => await this.#request(scheduleControl, right, { ...place, action })
+    )
+  }
+
+  /** Asks the schedule's partition, or all of them. Returns the responses of those that have the schedule. */
+  async #inAll<Page extends SchedulePage> (
+    right: Right,
+    { topic, name, partition }: ScheduleName,
+    ask: (place: { topic: string, partition: number, name: string }) => Promise<Page>
+  ): Promise<Array<Page & { partition: number }>> {
+    return await this.#admit(async () =>
+      await inEach(
+        await this.#partitions(right, topic, partition),
+        async partition => [{ ...await ask({ topic, partition, name }), partition }].filter(wasFound)
+      )
+    )
   }
 
   async #listTopic (topic: string): Promise<Schedule[]> {
@@ -113,10 +164,19 @@ export class MessageSchedules {
     api: A,
     right: Right,
     request: RequestToWrite<A> & { readonly topic: string, readonly partition: number }
-  ): Promise<SchedulePage> {
+  ): Promise<ResponseToRead<A>> {
+    const { timeoutMs, username } = this.#router.cluster
+    const tokens = retryTokens(timeoutMs)
+    let attempts = 0
     return await this.#router.requestLeader(request.topic, request.partition, true, async connection => {
-      const response: SchedulePage = await requestExtension(connection, api, request, schedulesFeature)
-      checkTopic(request.topic, response.errorCode, response.errorMessage, right, this.#router.cluster.username)
+      const response = await requestExtension(
+        connection,
+        api,
+        { ...request, retry: tokens(attempts++ > 0) },
+        featureOf(api)
+      )
+      const { errorCode, errorMessage }: SchedulePage = response
+      checkTopic(request.topic, errorCode, errorMessage, right, username)
       return response
     })
   }
@@ -140,7 +200,7 @@ async function inEach<T> (partitions: readonly number[], ask: (partition: number
 }
 
 function describe (topic: string, partition: number, row: ScheduleRow): Schedule {
-  const { name, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes } = row
+  const { name, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, isPaused } = row
   return {
     name,
     topic,
@@ -149,6 +209,7 @@ function describe (topic: string, partition: number, row: ScheduleRow): Schedule
     nextRuns: nextTicks.map(tickOf),
     lastRun: lastRun < 0 ? null : { ...tickOf(lastTick), offset: lastRun },
     droppedTicks,
-    bytes
+    bytes,
+    ...isPaused && { isPaused }
   }
 }

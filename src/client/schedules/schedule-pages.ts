@@ -1,23 +1,35 @@
 /** Reads the responses of the schedule APIs, for topics and for tubes. */
 import { localTime } from '../../base/timing/zones.ts'
-import { schedulesLevel } from '../../base/versions.ts'
+import { jobControlLevel, schedulesLevel } from '../../base/versions.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
+import type { scheduleControl } from '../../protocol/apis/schedule-control.ts'
 import type { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'
 import type { scheduleList } from '../../protocol/apis/schedule-list.ts'
 import type { scheduleSet } from '../../protocol/apis/schedule-set.ts'
 import type { OwnFeature } from '../cluster/extension-apis.ts'
 import type { ScheduleTick } from './schedule.ts'
 
-export const schedulesFeature: OwnFeature = { name: 'schedules', level: schedulesLevel }
-
-export type ScheduleApi = typeof scheduleSet | typeof scheduleDelete | typeof scheduleList
+export type ScheduleApi = typeof scheduleSet | typeof scheduleDelete | typeof scheduleList | typeof scheduleControl
 export type SchedulePage = ResponseToRead<typeof scheduleList>
 export type ScheduleRow = SchedulePage['schedules'][number]
 
-export async function allPages (pageAfter: (name: string) => Promise<SchedulePage>): Promise<ScheduleRow[]> {
+export const featureOf = ({ name }: ScheduleApi): OwnFeature =>
+  name === 'scheduleControl'
+    ? { name: 'control of schedules', level: jobControlLevel }
+    : { name: 'schedules', level: schedulesLevel }
+
+/** Whether the schedule that a call has named was there. */
+export const wasFound = ({ schedules, isRepeated }: SchedulePage): boolean => schedules.length > 0 || isRepeated
+
+export async function allPages (
+  pageAfter: (last: { after: string, afterTube: string }) => Promise<SchedulePage>
+): Promise<ScheduleRow[]> {
   const rows: ScheduleRow[] = []
   for (;;) {
-    const { schedules, hasMore } = await pageAfter(rows.at(-1)?.name ?? '')
+    const { schedules, hasMore } = await pageAfter({
+      after: rows.at(-1)?.name ?? '',
+      afterTube: rows.at(-1)?.tube ?? ''
+    })
     rows.push(...schedules)
     if (!hasMore) return rows
   }

@@ -23,6 +23,15 @@ export interface Schedule {
   readonly droppedTicks: number
   /** The size of the message. */
   readonly bytes: number
+  /** True while the schedule is paused. `nextRuns` then has the ticks that would run if it were resumed now. */
+  readonly isPaused?: boolean | undefined
+}
+
+/** A schedule with the message that it sends, as bytes. */
+export interface ScheduleWithMessage extends Schedule {
+  readonly key: Buffer | null
+  readonly value: Buffer | null
+  readonly headers: ReadonlyArray<{ readonly key: string, readonly value: Buffer | null }>
 }
 
 /** Identifies a schedule of messages. */

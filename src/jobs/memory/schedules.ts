@@ -1,102 +1,135 @@
 /** The schedules of a storage in memory. They follow the wall clock, unlike its jobs. */
+import type { Clock } from '../../base/clock.ts'
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
-import { isAhead, isDue, Timetable } from '../../base/timing/timetable.ts'
-import { schedulesMax } from '../../base/timing/timing.ts'
+import type { ScheduledJobs } from '../../base/domain/scheduled-jobs.ts'
+import { skewMsMax } from '../../base/timing/timetable.ts'
+import type { JobNode } from '../flow-rules.ts'
+import type { ScheduleStore } from '../schedules/local-schedules.ts'
+import type { Schedule, Template } from '../schedules/schedule.ts'
+import { sweepStepsMax } from '../schedules/ticking.ts'
+import type { NewFlowJob } from '../storage-features.ts'
 import { bytesOf, type MemoryJobs } from './jobs.ts'
-import type { NewSchedule, SeenSchedule } from '../storage-features.ts'
-import { clockCheckMs, fullRetryMs, type Progression, step, sweepStepsMax, tooManySchedules } from '../ticking.ts'
 
-/** A schedule in the heap, with its next tick as the rank. */
-interface Schedule extends NewSchedule, HeapItem {
-  progression: Progression
+/** Its rank is the next tick, or Infinity during a pause. */
+interface Entry extends HeapItem {
+  schedule: Schedule
+  readonly template: Template
 }
 
-export class MemorySchedules {
+export class MemorySchedules implements ScheduleStore {
   readonly #jobs: MemoryJobs
-  readonly #byName = new Map<string, Schedule>()
-  readonly #order = new Heap<Schedule>()
-  /** No schedule's position was computed after this time. */
+  readonly #clock: Clock
+  readonly #checkCapacity: (bytes: number) => void
+  readonly #byId = new Map<string, Entry>()
+  /** By name, and then by topic. */
+  readonly #byName = new Map<string, Map<string, Entry>>()
+  /** Each entry is either in this set or in the heap. */
+  readonly #due = new Set<Entry>()
+  readonly #later = new Heap<Entry>()
+  /** No position in the heap was computed after this time. */
   #sinceMs = 0
   #lastId = 0
 
-  constructor (jobs: MemoryJobs) {
+  constructor (jobs: MemoryJobs, clock: Clock, checkCapacity: (bytes: number) => void) {
     this.#jobs = jobs
+    this.#clock = clock
+    this.#checkCapacity = checkCapacity
   }
 
-  /** Returns how much more memory the storage needs if this schedule is set. */
-  growth ({ name, job }: NewSchedule): number {
-    const before = this.#byName.get(name)
-    return bytesOf(job) - (before === undefined ? 0 : bytesOf(before.job))
+  get nowMs (): number {
+    return Math.floor(this.#clock.wallMs())
+  }
+  get count (): number {
+    return this.#byId.size
+  }
+  get nextTickMs (): number {
+    return this.#later.first?.rank ?? Infinity
   }
 
-  set ({ name, job, timing }: NewSchedule, nowMs: number): void {
-    const before = this.#byName.get(name)
-    if (before === undefined && this.#byName.size >= schedulesMax) throw tooManySchedules()
-    const position = new Timetable(timing).start(nowMs, before && { timing: before.timing, ...before.progression })
-    const progression = { lastRun: 0, droppedTicks: 0, ...before?.progression, position }
-    const copy = { ...job, body: Buffer.from(job.body) }
-    const schedule = { name, job: copy, timing, progression, id: ++this.#lastId, rank: 0, place: 0 }
-    this.delete(name)
-    this.#byName.set(name, schedule)
-    this.#jobs.charge(bytesOf(job))
-    this.#add(schedule)
+  all (): Schedule[] {
+    return [...this.#byId.values()].map(({ schedule }) => schedule)
   }
 
-  delete (name: string): boolean {
-    const schedule = this.#byName.get(name)
-    if (schedule === undefined) return false
-    this.#order.remove(schedule)
-    this.#jobs.charge(-bytesOf(schedule.job))
-    return this.#byName.delete(name)
+  get (id: string): Schedule | undefined {
+    return this.#byId.get(id)?.schedule
   }
 
-  list (): SeenSchedule[] {
-    return [...this.#byName.values()].map(({ name, job: { topic }, timing, rank, progression: { droppedTicks } }) => (
-      { name, topic, timing, nextTickMs: rank, droppedTicks }
-    ))
+  named (name: string, topic?: string): Schedule[] {
+    const byTopic = this.#byName.get(name)
+    const entries = new Set(topic === undefined ? byTopic?.values() : [this.#byId.get(name), byTopic?.get(topic)])
+    return [...entries].flatMap(entry => entry?.schedule ?? [])
   }
 
-  /** @returns the milliseconds until the next call is needed */
-  tick (nowMs: number): number {
-    for (let left = sweepStepsMax; left > 0; left--) {
-      const schedule = this.#firstAhead(nowMs) ?? this.#order.first
-      if (schedule === undefined) return Infinity
-      if (!isDue(schedule.progression.position, nowMs)) return Math.min(clockCheckMs, schedule.rank - nowMs)
-      if (!this.#jobs.hasCapacity(bytesOf(schedule.job))) return fullRetryMs
-      this.#step(schedule, nowMs)
+  due (offset: number): string[] {
+    const { nowMs } = this
+    if (this.#sinceMs > nowMs + skewMsMax) {
+      this.#sinceMs = 0
+      for (const entry of this.#byId.values()) this.#place(entry, nowMs)
     }
-    return 0
+    while (this.nextTickMs <= nowMs) this.#place(this.#later.first!, nowMs)
+    const page = this.#due.values().drop(offset).take(sweepStepsMax).toArray()
+    // The clock may have caught up with a schedule that was ahead of it.
+    for (const entry of page) if (entry.rank > nowMs) this.#place(entry, nowMs)
+    return page.map(({ schedule }) => schedule.id)
   }
 
-  #firstAhead (nowMs: number): Schedule | undefined {
-    if (!isAhead({ sinceMs: this.#sinceMs }, nowMs)) return undefined
-    const found = this.#byName.values().find(({ progression }) => isAhead(progression.position, nowMs))
-    if (found === undefined) {
-      this.#sinceMs = Math.max(0, ...this.#byName.values().map(({ progression }) => progression.position.sinceMs))
+  template ({ id }: Schedule): Template {
+    return copyOf(this.#byId.get(id)!.template)
+  }
+
+  set (schedule: Schedule, template: Template): void {
+    const { id, name, topic } = schedule
+    const before = this.#byId.get(id)
+    const growth = bytesOf(template) - (before === undefined ? 0 : bytesOf(before.template))
+    if (growth > 0) this.#checkCapacity(growth)
+    if (before !== undefined) this.delete(before.schedule)
+    const entry = { schedule, template: copyOf(template), id: ++this.#lastId, rank: 0, place: 0 }
+    this.#byId.set(id, entry)
+    this.#byName.set(name, (this.#byName.get(name) ?? new Map<string, Entry>()).set(topic, entry))
+    this.#jobs.charge(bytesOf(template))
+    this.#due.add(entry)
+    this.#place(entry, this.nowMs)
+  }
+
+  update (schedule: Schedule): void {
+    this.#place(Object.assign(this.#byId.get(schedule.id)!, { schedule }), this.nowMs)
+  }
+
+  delete ({ id, name, topic }: Schedule): void {
+    const [entry, byTopic] = [this.#byId.get(id)!, this.#byName.get(name)!]
+    if (!this.#due.delete(entry)) this.#later.remove(entry)
+    this.#jobs.charge(-bytesOf(entry.template))
+    this.#byId.delete(id)
+    byTopic.delete(topic)
+    if (byTopic.size === 0) this.#byName.delete(name)
+  }
+
+  job (id: number): JobNode | undefined {
+    return this.#jobs.node(id)
+  }
+
+  put ({ jobs, onChildFailure }: ScheduledJobs<NewFlowJob>): number | undefined {
+    this.#checkCapacity(jobs.reduce((sum, job) => sum + bytesOf(job, onChildFailure !== undefined), 0))
+    if (this.#jobs.holderOf(jobs.at(-1)!) !== undefined) return undefined
+    const id = onChildFailure === undefined
+      ? this.#jobs.insert(jobs[0]!).id
+      : this.#jobs.insertFlow(jobs, onChildFailure)
+    this.#jobs.markRun(this.#jobs.row(id)!)
+    return id
+  }
+
+  #place (entry: Entry, nowMs: number): void {
+    const { isPaused, position } = entry.schedule
+    const sinceMs = isPaused ? 0 : position.sinceMs
+    if (!this.#due.has(entry)) this.#later.remove(entry)
+    entry.rank = isPaused ? Infinity : position.dueMs
+    if (entry.rank <= nowMs || sinceMs > nowMs + skewMsMax) this.#due.add(entry)
+    else {
+      this.#due.delete(entry)
+      this.#later.add(entry)
+      this.#sinceMs = Math.max(this.#sinceMs, sinceMs)
     }
-    return found
-  }
-
-  #step (schedule: Schedule, nowMs: number): void {
-    this.#order.remove(schedule)
-    schedule.progression = step(schedule.name, schedule.timing, schedule.progression, nowMs, {
-      topic: schedule.job.topic,
-      find: id => this.#jobs.node(id),
-      put: uniqueId => {
-        const job = { ...schedule.job, delayMs: 0, uniqueId }
-        if (this.#jobs.holderOf(job) !== undefined) return undefined
-        const row = this.#jobs.insert(job)
-        this.#jobs.markRun(row)
-        return row.id
-      }
-    })
-    this.#add(schedule)
-  }
-
-  #add (schedule: Schedule): void {
-    const { dueMs, sinceMs } = schedule.progression.position
-    schedule.rank = dueMs
-    this.#order.add(schedule)
-    this.#sinceMs = Math.max(this.#sinceMs, sinceMs)
   }
 }
+
+const copyOf = (template: Template): Template => ({ ...template, body: Buffer.from(template.body) })

@@ -22,6 +22,7 @@ import {
 import { cancel, childrenOf, isFinished, type Move, settle, statusOf, withOptions } from '../flow-rules.ts'
 import { searchStep } from '../search-step.ts'
 import { bytesOf, MemoryJobs } from './jobs.ts'
+import { LocalSchedules } from '../schedules/local-schedules.ts'
 import { MemorySchedules } from './schedules.ts'
 import type { MemoryTopic, Row } from './topic.ts'
 import {
@@ -36,7 +37,7 @@ import {
   type StoredJob,
   sweepJobsMax
 } from '../storage.ts'
-import type { AddedJob, Cancellation, JobSearch, SearchPage } from '../storage-control.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -70,7 +71,7 @@ export class MemoryStorage implements JobStorage {
   readonly #jobs: MemoryJobs
   readonly #limited = new Map<string, Limited>()
   readonly #paused = new Set<string>()
-  #schedules: MemorySchedules | undefined
+  #schedules: LocalSchedules | undefined
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: MemoryStorageOptions = {}) {
@@ -129,7 +130,7 @@ export class MemoryStorage implements JobStorage {
 
   async sweep (names: readonly string[]): Promise<number> {
     let waitMs = this.#jobs.removeExpired() ? 0 : Infinity
-    if (this.#schedules !== undefined) waitMs = Math.min(waitMs, this.#schedules.tick(this.#clock.wallMs()))
+    if (this.#schedules !== undefined) waitMs = Math.min(waitMs, this.#schedules.tick())
     const now = this.#clock.monotonicMs()
     const { topics } = this.#jobs
     let left = sweepJobsMax
@@ -229,14 +230,26 @@ export class MemoryStorage implements JobStorage {
   }
 
   async setSchedule (schedule: NewSchedule): Promise<void> {
-    this.#schedules ??= new MemorySchedules(this.#jobs)
-    const bytes = this.#schedules.growth(schedule)
-    if (bytes > 0) this.#checkCapacity(bytes)
-    this.#schedules.set(schedule, this.#clock.wallMs())
+    this.#schedules ??= new LocalSchedules(
+      new MemorySchedules(this.#jobs, this.#clock, bytes => this.#checkCapacity(bytes))
+    )
+    this.#schedules.set(schedule)
   }
 
-  async deleteSchedule (name: string): Promise<boolean> {
-    return this.#schedules?.delete(name) ?? false
+  async deleteSchedule (name: string, topic?: string): Promise<boolean> {
+    return this.#schedules?.delete(name, topic) ?? false
+  }
+
+  async findSchedule (name: string, topic?: string): Promise<StoredSchedule | undefined> {
+    return this.#schedules?.find(name, topic)
+  }
+
+  async setSchedulePaused (name: string, topic: string | undefined, isPaused: boolean): Promise<boolean> {
+    return this.#schedules?.setPaused(name, topic, isPaused) ?? false
+  }
+
+  async triggerSchedule (name: string, topic?: string): Promise<number | undefined> {
+    return this.#schedules?.trigger(name, topic)
   }
 
   async listSchedules (): Promise<SeenSchedule[]> {

@@ -2,166 +2,266 @@
  * Stores schedules in MySQL. A tick locks the schedule's row, and advances it in the transaction that inserts the job,
  * so each tick runs once however many programs sweep, and even if the response to the commit is lost.
  */
-import { aheadMsMax, Timetable } from '../../base/timing/timetable.ts'
-import { ruleOf, schedulesMax, type Timing, timingOfRule } from '../../base/timing/timing.ts'
-import type { RingMQError } from '../../client/errors/error.ts'
-import type { Row, Session } from './connection.ts'
+import { afterRun, planTrigger } from '../../base/timing/progression.ts'
+import { schedulesMax } from '../../base/timing/timing.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import { aliasRange, dueRanges, freeId, rowOf, scheduleOf, shiftMs } from '../schedules/rows.ts'
+import {
+  chosen,
+  jobsOf,
+  newJobsOf,
+  newSchedule,
+  type Schedule,
+  seenSchedule,
+  type Template,
+  templateOf,
+  tooManySchedules,
+  warnOfNamesake,
+  withJobs,
+  withPause
+} from '../schedules/schedule.ts'
+import { fullRetryMs, runOf, sweepStepsMax, Ticking } from '../schedules/ticking.ts'
+import type { StoredSchedule } from '../storage-control.ts'
+import type { NewSchedule, SeenSchedule } from '../storage-features.ts'
+import type { Row, Session, Value } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
+import type { MySQLFlows } from './flows.ts'
 import { bodyPartBytesMax, checkBodies, type MySQLPuts } from './puts.ts'
 import { type MySQLTables, now } from './tables.ts'
-import type { NewSchedule, SeenSchedule } from '../storage-features.ts'
-import type { JobState } from '../storage.ts'
-import { fullRetryMs, isRunning, planStep, type Progression, sweepStepsMax, tooManySchedules } from '../ticking.ts'
 
-const progressionColumns = 'due_ms, utc_offset_ms, since_ms, last_run, dropped_ticks'
-const isAhead = `since_ms > ${now} + ${aheadMsMax}`
-/** The pause while other programs hold all schedules that are due. */
-const lockedPauseMs = 20
+/** A schedule with the time at which it was read. */
+interface Read extends Schedule {
+  readonly nowMs: number
+}
+
+const changing = ['rule', 'due_ms', 'utc_offset_ms', 'since_ms', 'last_run', 'dropped_ticks']
+const columns = `name, topic, ${changing.join()}, ${now} AS now_ms`
+const isDueBy = (time: 'due' | 'since'): string =>
+  dueRanges(now).filter(range => range[0] === time).map(([, from, to]) => `${time}_ms BETWEEN ${from} AND ${to}`).join(
+    ' OR '
+  )
+/** Leaves space in the column for the numbers that ticks add to the rule. */
+const ruleBytesMax = 730
 
 export class MySQLSchedules {
-  /** An expression for the time at which {@link tick} has work, or NULL. It takes the list of topics twice. */
+  /** An expression for the time at which {@link tick} has work, or NULL. It takes the list of topics three times. */
   readonly nextTick: string
   readonly #database: MySQLDatabase
   readonly #tables: MySQLTables
   readonly #puts: MySQLPuts
+  readonly #flows: MySQLFlows
+  readonly #ticking = new Ticking()
 
-  constructor (database: MySQLDatabase, tables: MySQLTables, puts: MySQLPuts) {
+  constructor (database: MySQLDatabase, tables: MySQLTables, puts: MySQLPuts, flows: MySQLFlows) {
     this.#database = database
     this.#tables = tables
     this.#puts = puts
-    this.nextTick = `(SELECT MIN(first_ms) FROM (
-      SELECT MIN(due_ms) AS first_ms FROM ${tables.schedules} WHERE topic IN (?) GROUP BY topic
-      UNION ALL SELECT 0 FROM ${tables.schedules} FORCE INDEX (by_since) WHERE topic IN (?) AND ${isAhead}
+    this.#flows = flows
+    const firstAt = (shift: number): string => `SELECT MIN(due_ms) - ${shift} AS first_ms FROM ${tables.schedules}
+      WHERE topic IN (?) AND due_ms >= ${shift} AND due_ms < ${shift + shiftMs} GROUP BY topic`
+    this.nextTick = `(SELECT MIN(first_ms) FROM (${firstAt(0)} UNION ALL ${firstAt(shiftMs)}
+      UNION ALL SELECT 0 FROM ${tables.schedules} FORCE INDEX (by_since) WHERE topic IN (?) AND (${isDueBy('since')})
     ) AS ticks)`
   }
 
-  async set ({ name, job, timing }: NewSchedule): Promise<void> {
-    await this.#tables.upgrade()
+  async set (given: NewSchedule): Promise<void> {
+    const [{ name, job: { topic } }, { body, priority, ttrMs, keepMs = null }] = [given, templateOf(given)]
     const { schedules } = this.#tables
-    const key = Buffer.from(name)
-    await this.#database.transact(async session => {
-      const [old] = await session.rows(
-        `SELECT rule, ${progressionColumns} FROM ${schedules} WHERE name = ? FOR UPDATE`,
-        [key]
-      )
-      const count = old === undefined ? `(SELECT COUNT(*) FROM ${schedules})` : '0'
+    await this.#tables.upgrade()
+    await this.#tables.prepareFor(newJobsOf(given))
+    const other = await this.#database.transact(async session => {
+      const near = await this.#lockNamed(session, name, topic)
+      const [before] = chosen(near, topic)
+      const other = before ? undefined : near[0] ?? (await this.#lockNamed(session, name, undefined))[0]
+      const count = before ? '0' : `(SELECT COUNT(*) FROM ${schedules})`
       const [row] = await session.rows(`SELECT ${now} AS now_ms, @@max_allowed_packet AS packet, ${count} AS others`)
       if (Number(row!['others']) >= schedulesMax) throw tooManySchedules()
-      checkBodies([job], Number(row!['packet']))
-      const previous = old && { ...progressionOf(old), timing: timingOf(old) }
-      const position = new Timetable(timing).start(Number(row!['now_ms']), previous)
+      checkBodies([{ body }], Number(row!['packet']))
+      const schedule = newSchedule(before?.id ?? freeId(name, topic, near), given, Number(row!['now_ms']), before)
+      if (Buffer.byteLength(rowOf(newSchedule(schedule.id, given, 0, undefined)).rule) > ruleBytesMax) {
+        throw new RingMQError('INVALID_ARGUMENT', 'the name and the cron expression are too long together: shorten one')
+      }
+      const id = Buffer.from(schedule.id)
       // If another program has just created the schedule, the insertion fails and the transaction restarts.
       await session.runLarge(
-        `${old === undefined ? 'INSERT' : 'REPLACE'} INTO ${schedules}
-        (name, topic, rule, ${progressionColumns}, priority, ttr_ms, keep_ms, body)
-        VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-        [
-          key,
-          Buffer.from(job.topic),
-          Buffer.from(ruleOf(timing)),
-          ...valuesOf({ lastRun: 0, droppedTicks: 0, ...previous, position }),
-          job.priority,
-          job.ttrMs,
-          job.keepMs ?? null,
-          job.body.subarray(0, bodyPartBytesMax)
-        ]
+        `${before ? 'REPLACE' : 'INSERT'} INTO ${schedules}
+        (name, topic, ${changing.join()}, priority, ttr_ms, keep_ms, body) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`,
+        [id, Buffer.from(topic), ...valuesOf(schedule), priority, ttrMs, keepMs, body.subarray(0, bodyPartBytesMax)]
       )
-      if (job.body.length <= bodyPartBytesMax) return
-      await session.runLarge(`UPDATE ${schedules} SET body_rest = ? WHERE name = ?`, [
-        job.body.subarray(bodyPartBytesMax),
-        key
-      ])
+      const rest = body.subarray(bodyPartBytesMax)
+      if (rest.length > 0) await session.runLarge(`UPDATE ${schedules} SET body_rest = ? WHERE name = ?`, [rest, id])
+      return other
     })
+    warnOfNamesake(given, other?.topic)
   }
 
-  async delete (name: string): Promise<boolean> {
-    if (!await this.#tables.checkUpgraded()) return false
-    const sql = `DELETE FROM ${this.#tables.schedules} WHERE name = ?`
-    return (await this.#database.run(sql, [Buffer.from(name)])).affectedRows === 1
+  async delete (name: string, topic: string | undefined): Promise<boolean> {
+    return await this.#withChosen(name, topic, async (session, ...found) => await this.#remove(session, found)) ?? false
   }
 
   async list (): Promise<SeenSchedule[]> {
     if (!await this.#tables.checkUpgraded()) return []
-    const rows = await this.#database.rows(
-      `SELECT name, topic, rule, due_ms, dropped_ticks FROM ${this.#tables.schedules}`
+    const rows = await this.#database.rows(`SELECT ${columns} FROM ${this.#tables.schedules}`)
+    return rows.map(readOf).map(schedule => seenSchedule(schedule, schedule.nowMs))
+  }
+
+  async find (name: string, topic: string | undefined): Promise<StoredSchedule | undefined> {
+    return await this.#withChosen(
+      name,
+      topic,
+      async (session, found) =>
+        withJobs(seenSchedule(found, found.nowMs), jobsOf(found, await this.#template(session, found)))
     )
-    return rows.map(row => ({
-      name: String(row['name']),
-      topic: String(row['topic']),
-      timing: timingOf(row),
-      nextTickMs: Number(row['due_ms']),
-      droppedTicks: Number(row['dropped_ticks'])
-    }))
+  }
+
+  async setPaused (name: string, topic: string | undefined, isPaused: boolean): Promise<boolean> {
+    return await this.#withChosen(
+      name,
+      topic,
+      async (session, found) => await this.#update(session, withPause(found, found.nowMs, isPaused))
+    ) ?? false
+  }
+
+  async trigger (name: string, topic: string | undefined): Promise<number | undefined> {
+    return await this.#withChosen(name, topic, async (session, found) => {
+      const isRunning = (await this.#running(session, [found]))(found)
+      // Each further attempt passes the unique id of one stored job.
+      for (let notBeforeMs = 0;;) {
+        const plan = planTrigger(found.table, found, { nowMs: found.nowMs, isRunning, notBeforeMs })
+        const run = await this.#put(session, found, plan.tickMs)
+        if (run !== undefined && await this.#update(session, { ...found, ...afterRun(plan, run) })) return run
+        notBeforeMs = plan.tickMs + 1
+      }
+    })
   }
 
   /** Takes a step of the schedules that are due, longest due first. @returns the pause before the next call */
   async tick (topics: readonly Buffer[]): Promise<number> {
-    const { schedules } = this.#tables
-    const isDue = `(due_ms <= ${now} OR ${isAhead})`
+    const [{ schedules }, scope] = [this.#tables, topics.join()]
     // A locking read that has to sort would lock all schedules that are due.
     const due = await this.#database.rows(
-      `SELECT name FROM ${schedules} WHERE topic IN (?) AND ${isDue} ORDER BY due_ms LIMIT ${sweepStepsMax}`,
+      `SELECT name FROM ${schedules} WHERE topic IN (?) AND (${isDueBy('due')} OR ${isDueBy('since')})
+      ORDER BY due_ms MOD ${shiftMs}, name LIMIT ${sweepStepsMax} OFFSET ${this.#ticking.offset(scope)}`,
       [topics]
     )
-    if (due.length === 0) return 0
-    return await this.#database.transact(async session => {
-      const rows = await session.rows(
-        `SELECT name, topic, rule, ${progressionColumns}, ${now} AS now_ms FROM ${schedules} FORCE INDEX (PRIMARY)
-        WHERE name IN (?) AND ${isDue} FOR UPDATE SKIP LOCKED`,
-        [due.map(row => row['name'] as Buffer)]
-      )
-      for (const row of rows) await this.#step(session, row)
-      return rows.length === 0 ? lockedPauseMs : 0
-    }).catch((error: RingMQError) => {
-      if (error.code !== 'QUEUE_FULL') throw error
+    try {
+      const ids = due.map(row => row['name'] as Buffer)
+      const steps = ids.length === 0
+        ? 0
+        : await this.#database.transact(async session => await this.#step(session, ids))
+      const pauseMs = this.#ticking.turnPage(scope, ids.map((_, index) => index < steps))
+      return pauseMs === Infinity ? 0 : pauseMs
+    } catch (error) {
+      if ((error as RingMQError).code !== 'QUEUE_FULL') throw error
       return fullRetryMs
+    }
+  }
+
+  /** Returns how many of the schedules have changed. The others wait, or another program holds them. */
+  async #step (session: Session, ids: readonly Buffer[]): Promise<number> {
+    const from = `FROM ${this.#tables.schedules} FORCE INDEX (PRIMARY) WHERE name IN (?)`
+    const due = (await session.rows(`SELECT ${columns} ${from} FOR UPDATE SKIP LOCKED`, [ids])).map(readOf)
+    const isRunning = await this.#running(session, due)
+    let steps = 0
+    for (const schedule of due) {
+      const { id, name, topic, nowMs } = schedule
+      const plan = this.#ticking.plan(schedule, nowMs, isRunning(schedule))
+      if (plan === undefined) continue
+      steps++
+      const [holder] = id === name ? [] : await session.rows(`SELECT topic ${from}`, [Buffer.from(name)])
+      if (holder !== undefined && String(holder['topic']) === topic) await this.#remove(session, [schedule])
+      else {
+        const run = plan.tickMs === undefined ? undefined : await this.#put(session, schedule, plan.tickMs)
+        await this.#update(session, { ...schedule, ...afterRun(plan, run) })
+      }
+    }
+    return steps
+  }
+
+  /** Returns a function that says whether the last run of one of these schedules is pending. */
+  async #running (session: Session, schedules: readonly Schedule[]): Promise<(schedule: Schedule) => boolean> {
+    const { jobs, flows } = this.#tables
+    const rows = await session.rows(
+      `SELECT id, topic FROM ${jobs} AS job WHERE id IN (?) AND state <> 'buried'
+      AND NOT EXISTS (SELECT 1 FROM ${flows} AS flow WHERE flow.state = 'buried' AND flow.root_id = job.id)`,
+      [[0, ...schedules.map(({ lastRun }) => lastRun)]]
+    )
+    return ({ lastRun, topic }) => rows.some(row => Number(row['id']) === lastRun && String(row['topic']) === topic)
+  }
+
+  /** Returns the id of the run, or undefined if its unique id is taken. */
+  async #put (session: Session, schedule: Schedule, tickMs: number): Promise<number | undefined> {
+    const { jobs, onChildFailure } = runOf(schedule, await this.#template(session, schedule), tickMs)
+    if (await this.#puts.holderOf(session, schedule.topic, jobs.at(-1)!.uniqueId!) !== undefined) return undefined
+    const id = onChildFailure === undefined
+      ? (await this.#puts.insert(session, jobs, true))[0]!
+      : await this.#flows.insert(session, jobs, onChildFailure)
+    await session.run(`UPDATE ${this.#tables.jobs} SET is_run = TRUE WHERE id = ?`, [id])
+    return id
+  }
+
+  async #template (session: Session, { id }: Schedule): Promise<Template> {
+    const [row] = await session.rows(`SELECT * FROM ${this.#tables.schedules} WHERE name = ?`, [Buffer.from(id)])
+    return {
+      body: Buffer.concat([row!['body'], row!['body_rest']].filter(part => Buffer.isBuffer(part))),
+      priority: Number(row!['priority']),
+      ttrMs: Number(row!['ttr_ms']),
+      keepMs: Number(row!['keep_ms']) || undefined
+    }
+  }
+
+  async #update (session: Session, schedule: Schedule): Promise<true> {
+    const sql = `UPDATE ${this.#tables.schedules} SET ${changing.map(name => `${name} = ?`).join()} WHERE name = ?`
+    await session.run(sql, [...valuesOf(schedule), Buffer.from(schedule.id)])
+    return true
+  }
+
+  async #remove (session: Session, schedules: readonly Schedule[]): Promise<true> {
+    const ids = schedules.map(({ id }) => Buffer.from(id))
+    await session.run(`DELETE FROM ${this.#tables.schedules} WHERE name IN (?)`, [ids])
+    return true
+  }
+
+  /** Runs `work` in a transaction that has locked the schedule. Returns undefined if there is none. */
+  async #withChosen<T> (
+    name: string,
+    topic: string | undefined,
+    work: (session: Session, found: Read, ...more: Read[]) => Promise<T>
+  ): Promise<T | undefined> {
+    if (!await this.#tables.checkUpgraded()) return undefined
+    return await this.#database.transact(async session => {
+      const [found, ...more] = chosen(await this.#lockNamed(session, name, topic), topic)
+      return found && await work(session, found, ...more)
     })
   }
 
-  async #step (session: Session, row: Row): Promise<void> {
-    const { jobs, schedules } = this.#tables
-    const [name, topic, before] = [row['name'] as Buffer, String(row['topic']), progressionOf(row)]
-    const [last] = await session.rows(`SELECT topic, state FROM ${jobs} WHERE id = ?`, [before.lastRun])
-    const runs = isRunning(last && { topic: String(last['topic']), state: last['state'] as JobState }, topic)
-    const { uniqueId, after } = planStep(String(name), timingOf(row), before, Number(row['now_ms']), runs)
-    let run: number | undefined
-    if (uniqueId !== undefined && await this.#puts.holderOf(session, topic, uniqueId) === undefined) {
-      const { insertId } = await session.run(
-        `INSERT INTO ${jobs}
-          (topic, state, sort_key, priority, ttr_ms, wait_ms, body, body_rest, unique_id, is_run, kind, keep_ms)
-        SELECT topic, 'ready', priority, priority, ttr_ms, 0, body, body_rest, ?, TRUE,
-          IF(keep_ms > 0, 'kept', NULL), keep_ms
-        FROM ${schedules} WHERE name = ?`,
-        [Buffer.from(uniqueId), name]
-      )
-      await this.#puts.checkNoResult(session, topic, uniqueId)
-      run = insertId
-    }
-    await session.run(
-      `UPDATE ${schedules} SET due_ms = ?, utc_offset_ms = ?, since_ms = ?, last_run = ?, dropped_ticks = ?
-      WHERE name = ?`,
-      [...valuesOf(after(run)), name]
+  /** Three schedules are enough to show that a name is ambiguous. */
+  async #lockNamed (session: Session, name: string, topic: string | undefined): Promise<Read[]> {
+    const rows = await session.rows(
+      `SELECT ${columns} FROM ${this.#tables.schedules} FORCE INDEX (PRIMARY)
+      WHERE name = ? OR name BETWEEN ? AND ? LIMIT 3 FOR UPDATE`,
+      [name, ...aliasRange(name, topic)].map(text => Buffer.from(text))
     )
+    return rows.map(readOf)
   }
 }
 
-const timingOf = (row: Row): Timing => timingOfRule(String(row['rule']))
-
-const progressionOf = (row: Row): Progression => ({
-  position: {
+const readOf = (row: Row): Read => ({
+  ...scheduleOf({
+    id: String(row['name']),
+    topic: String(row['topic']),
+    rule: String(row['rule']),
     dueMs: Number(row['due_ms']),
     utcOffsetMs: Number(row['utc_offset_ms']),
-    sinceMs: Number(row['since_ms'])
-  },
-  lastRun: Number(row['last_run']),
-  droppedTicks: Number(row['dropped_ticks'])
+    sinceMs: Number(row['since_ms']),
+    lastRun: Number(row['last_run']),
+    droppedTicks: Number(row['dropped_ticks'])
+  }),
+  nowMs: Number(row['now_ms'])
 })
 
-/** Returns the values in the order of `progressionColumns`. */
-const valuesOf = ({ position: { dueMs, utcOffsetMs, sinceMs }, lastRun, droppedTicks }: Progression): number[] => [
-  dueMs,
-  utcOffsetMs,
-  sinceMs,
-  lastRun,
-  droppedTicks
-]
+/** Returns the values in the order of `changing`. */
+function valuesOf (schedule: Schedule): Value[] {
+  const { rule, dueMs, utcOffsetMs, sinceMs, lastRun, droppedTicks } = rowOf(schedule)
+  return [Buffer.from(rule), dueMs, utcOffsetMs, sinceMs, lastRun, droppedTicks]
+}

@@ -26,7 +26,7 @@ import { MySQLStatuses } from './statuses.ts'
 import { MySQLSweeps } from './sweeps.ts'
 import { MySQLTables, now } from './tables.ts'
 import { MySQLViews, storedJob } from './views.ts'
-import type { AddedJob, Cancellation, JobSearch, SearchPage } from '../storage-control.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -107,7 +107,7 @@ export class MySQLStorage implements JobStorage {
     this.#puts = new MySQLPuts(this.#database, this.#tables, debounces)
     this.#flows = new MySQLFlows(this.#database, this.#tables, this.#puts, results, debounces)
     this.#statuses = new MySQLStatuses(this.#database, this.#tables)
-    this.#schedules = new MySQLSchedules(this.#database, this.#tables, this.#puts)
+    this.#schedules = new MySQLSchedules(this.#database, this.#tables, this.#puts, this.#flows)
     this.#sweeps = new MySQLSweeps(this.#database, this.#tables, {
       results,
       debounces,
@@ -271,8 +271,20 @@ export class MySQLStorage implements JobStorage {
     await this.#rounds.run('alone', async () => await this.#schedules.set(schedule))
   }
 
-  async deleteSchedule (name: string): Promise<boolean> {
-    return await this.#rounds.run('alone', async () => await this.#schedules.delete(name))
+  async deleteSchedule (name: string, topic?: string): Promise<boolean> {
+    return await this.#rounds.run('alone', async () => await this.#schedules.delete(name, topic))
+  }
+
+  async findSchedule (name: string, topic?: string): Promise<StoredSchedule | undefined> {
+    return await this.#rounds.run('alone', async () => await this.#schedules.find(name, topic))
+  }
+
+  async setSchedulePaused (name: string, topic: string | undefined, isPaused: boolean): Promise<boolean> {
+    return await this.#rounds.run('alone', async () => await this.#schedules.setPaused(name, topic, isPaused))
+  }
+
+  async triggerSchedule (name: string, topic?: string): Promise<number | undefined> {
+    return await this.#rounds.run('alone', async () => await this.#schedules.trigger(name, topic))
   }
 
   async listSchedules (): Promise<SeenSchedule[]> {

@@ -1,67 +1,108 @@
 /**
  * The scripts for schedules in Redis. A schedule is stored in its topic, so that one script can advance it and
- * put the job:
+ * put the job. A *directory*, which may be on another node of a cluster, finds the topics by name:
  *
  * ```
- *   :schedules, :templates    hashes by name: the schedule's record, and the body of its job
- *   :due, :since              sorted sets of names by the two times of their position
+ *   topic       :schedules, :templates    hashes by id: the schedule's record, and the body of its job
+ *               :due, :since              sorted sets of ids by the two times of their position
+ *   directory   :topics, :stamps          hashes by id: its topic, and a text that changes when it is set
+ *               :aliases:NAME             set of the name's aliases
  * ```
  *
- * The client computes the ticks, so a script treats the record as opaque, and changes it only by compare-and-set.
+ * The client computes the ticks, so a script changes a record only by compare-and-set.
  */
-import { aheadMsMax } from '../../base/timing/timetable.ts'
 import { schedulesMax } from '../../base/timing/timing.ts'
+import { dueRanges, shiftMs } from '../schedules/rows.ts'
+import { sweepStepsMax } from '../schedules/ticking.ts'
+import { puttingFlow } from './flows.ts'
 import { putting, script } from './lua.ts'
-import { sweepStepsMax } from '../ticking.ts'
 
-/** The function that returns the names of the schedules that are due. */
+/** The functions that return the ids of the schedules that are due, and the time of the next tick or nil. */
 export const findingDue = `
-local function dueSchedules (count)
-  local ahead = redis.call('ZRANGEBYSCORE', base .. 'since', now + ${aheadMsMax} + 1, '+inf', 'LIMIT', 0, count)
-  return #ahead > 0 and ahead or redis.call('ZRANGEBYSCORE', base .. 'due', '-inf', now, 'LIMIT', 0, count)
+local function dueSchedules (count, offset)
+  local found = {}
+  for _, range in ipairs({ ${dueRanges('now').map(([time, from, to]) => `{ '${time}', ${from}, ${to} }`).join()} }) do
+    local key, from, to = base .. range[1], range[2], range[3]
+    for _, id in ipairs(redis.call('ZRANGEBYSCORE', key, from, to, 'LIMIT', offset, count - #found)) do
+      found[#found + 1] = id
+    end
+    if offset > 0 then offset = math.max(0, offset - redis.call('ZCOUNT', key, from, to)) end
+  end
+  return found
+end
+
+local function nextTick ()
+  local first
+  for _, shift in ipairs({ 0, ${shiftMs} }) do
+    local due = redis.call('ZRANGEBYSCORE', base .. 'due', shift, shift + ${shiftMs}, 'WITHSCORES', 'LIMIT', 0, 1)[2]
+    if due then first = math.min(first or math.huge, due - shift) end
+  end
+  return first
 end
 `
 
-/** Begins a script that takes a name and the record that the client has read, or ''. It returns 0 if that is stale. */
+/**
+ * Begins a script that takes an id, the record that the client has read or '', and the new record with its two times.
+ * It returns 0 if the schedule has moved on. The job is not compared, or constant deployments would allow no tick.
+ */
 const comparing = `
-local name = ARGV[1]
-if (redis.call('HGET', base .. 'schedules', name) or '') ~= ARGV[2] then return 0 end
+local id = ARGV[1]
+local text = redis.call('HGET', base .. 'schedules', id) or ''
+if text ~= ARGV[2] then
+  if text == '' or ARGV[2] == '' then return 0 end
+  local a, b = cjson.decode(text), cjson.decode(ARGV[2])
+  if a.position.dueMs ~= b.position.dueMs or a.lastRun ~= b.lastRun or a.droppedTicks ~= b.droppedTicks then
+    return 0
+  end
+  if a.rule ~= b.rule then return 0 end
+end
 
-local function store (record, due, since)
-  redis.call('HSET', base .. 'schedules', name, record)
-  redis.call('ZADD', base .. 'due', due, name)
-  redis.call('ZADD', base .. 'since', since, name)
+local function store (record)
+  redis.call('HSET', base .. 'schedules', id, record)
+  redis.call('ZADD', base .. 'due', ARGV[4], id)
+  redis.call('ZADD', base .. 'since', ARGV[5], id)
+  return 1
+end
+
+-- Adds the current options of the job to the new record. It joins texts, because cjson would round the times.
+local function advance ()
+  local old = cjson.decode(text)
+  local rest = { priority = old.priority, ttrMs = old.ttrMs, keepMs = old.keepMs, revision = old.revision }
+  return store(ARGV[3]:sub(1, -2) .. ',' .. cjson.encode(rest):sub(2))
 end
 `
 
-/** Also takes the new record, its two times, and the body. */
+/** Also takes the body. */
 const writing = `
-store(ARGV[3], ARGV[4], ARGV[5])
-redis.call('HSET', base .. 'templates', name, ARGV[6])
-return 1
+redis.call('HSET', base .. 'templates', id, ARGV[6])
+return store(ARGV[3])
 `
+
+/** The response of `runSchedule` if the run's unique id is taken. Nothing has changed then. */
+export const keyIsTaken = 2
 
 export const scheduleScripts = {
-  /** Takes `due`, `all`, or `one` and a name. Returns the time, and the records. */
+  /**
+   * Takes `all`, or `due` and an offset, or `one` or `body` and an id. Returns the time, and for each schedule its
+   * record, 1 if its last run is pending, and for `body` the body.
+   */
   readSchedules: script(
     'no-writes',
     findingDue,
     `
-if ARGV[1] == 'all' then return { now, redis.call('HVALS', base .. 'schedules') } end
+local ids = ARGV[1] == 'all' and redis.call('HKEYS', base .. 'schedules') or
+  ARGV[1] == 'due' and dueSchedules(${sweepStepsMax}, tonumber(ARGV[2])) or { ARGV[2] }
 local found = {}
-for _, name in ipairs(ARGV[1] == 'due' and dueSchedules(${sweepStepsMax}) or { ARGV[2] }) do
-  found[#found + 1] = redis.call('HGET', base .. 'schedules', name) or nil
+for _, id in ipairs(ids) do
+  local text = redis.call('HGET', base .. 'schedules', id)
+  if text then
+    local run = ARGV[1] ~= 'all' and load(keys, string.format('%016.0f', cjson.decode(text).lastRun))
+    local isRunning = run and not run.outcome and run.state ~= 'buried' and (run.buried or 0) == 0
+    local body = ARGV[1] == 'body' and redis.call('HGET', base .. 'templates', id) or ''
+    found[#found + 1] = { text, isRunning and 1 or 0, body }
+  end
 end
 return { now, found }
-`
-  ),
-
-  /** Takes an id. Returns the state of the job without its body, or nil if it is finished or gone. */
-  stateOf: script(
-    'no-writes',
-    `
-local job = load(keys, ARGV[1])
-return job and not job.outcome and job.state
 `
   ),
 
@@ -70,58 +111,81 @@ return job and not job.outcome and job.state
   /** It works in a full Redis, so that a program that sets its schedules can start and work off the backlog. */
   replaceSchedule: script('allow-oom', comparing, writing),
 
-  /**
-   * Also takes the record for a step without a job, and its two times. To put a job, it then takes the record for that
-   * case, and the job's id, unique id, priority, TTR, and keep or ''.
-   */
-  stepSchedule: script(
+  advanceSchedule: script('allow-oom', comparing, 'return advance()'),
+
+  /** Also takes what `putFlow` reads, with '' as the policy of a single job. */
+  runSchedule: script(
     '',
     comparing,
     putting,
+    puttingFlow,
     `
-local puts = ARGV[6] and not holderOf(ARGV[8])
-if puts then
-  local job = { priority = tonumber(ARGV[9]), ttr = tonumber(ARGV[10]), keep = tonumber(ARGV[11]), isRun = true }
-  put(keys, ARGV[7], job, redis.call('HGET', base .. 'templates', name), 0, ARGV[8])
+if holderOf(ARGV[7]) then return ${keyIsTaken} end
+if ARGV[6] ~= '' then
+  putFlow(6, true)
+else
+  local at, jobId, job, body = jobAt(8)
+  job.isRun = true
+  put(at, jobId, job, body, 0, ARGV[7])
 end
-store(puts and ARGV[6] or ARGV[3], ARGV[4], ARGV[5])
-return 1
+return advance()
 `
   ),
 
-  /** Ends the ticks. Also takes `remove` to remove the record and the body, or `stop` to leave them. */
+  /** Takes an id, and a record to end the ticks of just that one. Otherwise it removes the schedule, and returns 1. */
   endSchedule: script(
     'allow-oom',
-    comparing,
     `
-redis.call('ZREM', base .. 'due', name)
-redis.call('ZREM', base .. 'since', name)
-if ARGV[3] == 'remove' then
-  redis.call('HDEL', base .. 'schedules', name)
-  redis.call('HDEL', base .. 'templates', name)
+if ARGV[2] and redis.call('HGET', base .. 'schedules', ARGV[1]) ~= ARGV[2] then return 0 end
+redis.call('ZREM', base .. 'due', ARGV[1])
+redis.call('ZREM', base .. 'since', ARGV[1])
+if ARGV[2] then return 0 end
+redis.call('HDEL', base .. 'templates', ARGV[1])
+return redis.call('HDEL', base .. 'schedules', ARGV[1])
+`
+  ),
+
+  /** Runs in the directory. Takes a name and the most aliases to return. Returns pairs of id and topic. */
+  namedSchedules: script(
+    'no-writes',
+    `
+local found, ids = {}, redis.call('SRANDMEMBER', base .. 'aliases:' .. ARGV[1], ARGV[2])
+table.insert(ids, 1, ARGV[1])
+for _, id in ipairs(ids) do
+  local topic = redis.call('HGET', base .. 'topics', id)
+  if topic then found[#found + 1] = { id, topic } end
 end
-return 1
+return found
 `
   ),
 
-  /** Runs in the directory. Takes a name and its topic. Returns the former topic or '', or 0 if there are too many. */
+  /**
+   * Runs in the directory. Takes a name, its alias, the topic and a new stamp. Returns the id and 1 if it is new, or
+   * nil if there are too many.
+   */
   registerSchedule: script(
-    '',
+    'allow-oom',
     `
-local former = redis.call('HGET', base .. 'topics', ARGV[1])
-if not former and redis.call('HLEN', base .. 'topics') >= ${schedulesMax} then return 0 end
-redis.call('HSET', base .. 'topics', ARGV[1], ARGV[2])
-return former or ''
+local homes = redis.call('HMGET', base .. 'topics', ARGV[1], ARGV[2])
+local known = homes[1] == ARGV[3] and ARGV[1] or homes[2] and ARGV[2]
+if not known and redis.call('HLEN', base .. 'topics') >= ${schedulesMax} then return nil end
+local id = known or homes[1] and ARGV[2] or ARGV[1]
+redis.call('HSET', base .. 'topics', id, ARGV[3])
+redis.call('HSET', base .. 'stamps', id, ARGV[4])
+if id ~= ARGV[1] then redis.call('SADD', base .. 'aliases:' .. ARGV[1], id) end
+return { id, known and 0 or 1 }
 `
   ),
 
-  /** Runs in the directory. Takes a name. Returns its topic or ''. */
+  /** Runs in the directory. Takes a name, an id, and the topic and the stamp that the id must still have. */
   unregisterSchedule: script(
     'allow-oom',
     `
-local former = redis.call('HGET', base .. 'topics', ARGV[1])
-redis.call('HDEL', base .. 'topics', ARGV[1])
-return former or ''
+if redis.call('HGET', base .. 'topics', ARGV[2]) ~= ARGV[3] then return end
+if (redis.call('HGET', base .. 'stamps', ARGV[2]) or '') ~= ARGV[4] then return end
+redis.call('HDEL', base .. 'topics', ARGV[2])
+redis.call('HDEL', base .. 'stamps', ARGV[2])
+redis.call('SREM', base .. 'aliases:' .. ARGV[1], ARGV[2])
 `
   )
 } as const

@@ -1,193 +1,261 @@
 /**
- * Sets and ticks the schedules of a Redis storage.
+ * Sets, controls and ticks the schedules of a Redis storage.
  *
- * A name is unique across topics, but in a cluster no script can touch two of them. A *directory* therefore says which
- * topic each name belongs to, and only the record in that topic counts. A record that a crash or a race has left in
- * another topic is not listed, and is stopped when it comes due.
- *
- * A schedule changes its topic in four steps, and keeps ticking if the call fails after any of them:
- *
- * 1. A standby copy of the record is written to the new topic. It does not tick for a minute.
- * 2. The directory changes.
- * 3. The record in the former topic is removed. It may have ticked since the first step.
- * 4. Its final position replaces the standby copy.
+ * A schedule exists while it has both a record in its topic and an entry in the directory, which no script can change
+ * together. The entry is therefore made first and removed last. A call that sets a schedule stamps the entry again
+ * after it has written the record, so that a concurrent deletion cannot take the entry from the new record.
  */
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
-import { Timetable } from '../../base/timing/timetable.ts'
-import { ruleOf, timingOfRule } from '../../base/timing/timing.ts'
+import { afterRun, type Plan, planTrigger } from '../../base/timing/progression.ts'
+import type { Position } from '../../base/timing/timetable.ts'
+import { schedulesMax } from '../../base/timing/timing.ts'
 import { RingMQError } from '../../client/errors/error.ts'
-import { type Argument, type RedisTopics, textOf } from './topics.ts'
+import { aliasOf, rowOf, scheduleOf } from '../schedules/rows.ts'
+import {
+  chosen,
+  jobsOf,
+  newSchedule,
+  type Schedule,
+  seenSchedule,
+  type Template,
+  templateOf,
+  tooManySchedules,
+  warnOfNamesake,
+  withJobs,
+  withPause
+} from '../schedules/schedule.ts'
+import { fullRetryMs, runOf, Ticking } from '../schedules/ticking.ts'
+import type { StoredSchedule } from '../storage-control.ts'
 import type { NewSchedule, SeenSchedule } from '../storage-features.ts'
-import type { JobState } from '../storage.ts'
-import { fullRetryMs, isRunning, planStep, type Progression, tooManySchedules } from '../ticking.ts'
+import { keyIsTaken } from './schedule-scripts.ts'
+import type { Argument, RedisTopics } from './topics.ts'
+import { flowWords } from './words.ts'
 
-/** The stored form of a schedule, as JSON. */
-interface ScheduleRecord extends Progression {
+/** The stored form of a schedule, as JSON. Older programs also read `lastTopic`, and compare a `revision`. */
+interface ScheduleRecord extends Omit<Template, 'body'> {
+  /** The schedule's id. */
   readonly name: string
   readonly rule: string
-  readonly priority: number
-  readonly ttrMs: number
-  readonly keepMs?: number | undefined
-  /** The topic of the last run, which the schedule may have left since. */
-  readonly lastTopic: string
-  /** New each time that the schedule is set, so that no compare-and-set takes a new record for an old one. */
-  readonly revision: string
+  readonly position: Position
+  readonly lastRun: number
+  readonly droppedTicks: number
 }
 
-interface Read {
+/** A schedule at the moment in which it was read. */
+interface Read extends Schedule {
+  readonly text: string
   readonly nowMs: number
-  readonly schedules: ReadonlyArray<{ readonly text: string, readonly record: ScheduleRecord }>
+  readonly isRunning: boolean
+  /** Its body is empty unless it was asked for. */
+  readonly template: Template
 }
 
-/** A compare-and-set fails only if another call has succeeded, so this many programs can set a schedule at once. */
+type Place = Pick<Schedule, 'id' | 'topic'>
+
+/** A compare-and-set fails only if another call has succeeded, so this many programs can change a schedule at once. */
 const triesMax = 1000
-const standbyMs = 60_000
 
 export class RedisSchedules {
   readonly #topics: RedisTopics
   /** The base of the directory's keys. */
   readonly #directory: string
+  readonly #ticking = new Ticking()
 
   constructor (topics: RedisTopics) {
     this.#topics = topics
     this.#directory = `${topics.prefix}:{schedules}:`
   }
 
-  async set (schedule: NewSchedule): Promise<void> {
-    const { name, job: { topic } } = schedule
-    const [home] = await this.#homesOf([name])
-    if (home === topic) return await this.#write(schedule, found => found)
-    if (typeof home === 'string') {
-      const { schedules: [current] } = await this.#read(home, 'one', name)
-      await this.#write(schedule, found => laterOf(current?.record, found), standbyMs)
+  async set (given: NewSchedule): Promise<void> {
+    const { name, job: { topic } } = given
+    const { body, ...options } = templateOf(given)
+    let { id } = await this.#register(name, topic)
+    for (let left = triesMax; left > 0; left--) {
+      const { nowMs, schedules: [before] } = await this.#read(topic, 'one', id)
+      const words = wordsOf(before, newSchedule(id, given, nowMs, before), {
+        ...options,
+        revision: uuidHex(cryptoRandom)
+      })
+      try {
+        if (await this.#topics.run(before ? 'replaceSchedule' : 'addSchedule', topic, [...words, body]) === 0) continue
+      } catch (error) {
+        if ((error as RingMQError).code === 'QUEUE_FULL') await this.#unregister(name, { id, topic })
+        throw error
+      }
+      const entry = await this.#register(name, topic)
+      if (entry.id === id && !entry.isNew) {
+        const others = before ? [] : await this.#places(name, 2)
+        return warnOfNamesake(given, others.find(other => other.topic !== topic)?.topic)
+      }
+      id = entry.id
     }
-    const registered = await this.#topics.runAt('registerSchedule', this.#directory, [name, topic])
-    if (registered === 0) throw tooManySchedules()
-    const former = String(registered)
-    const moved = former === '' || former === topic ? undefined : await this.#take(former, name)
-    await this.#write(schedule, found => former === '' ? undefined : laterOf(moved, found))
+    throw contended(name)
   }
 
-  async delete (name: string): Promise<boolean> {
-    const former = String(await this.#topics.runAt('unregisterSchedule', this.#directory, [name]))
-    if (former !== '') await this.#take(former, name)
-    return former !== ''
+  async delete (name: string, topic: string | undefined): Promise<boolean> {
+    let isDeleted = false
+    for (const schedule of await this.#chosen(name, topic, 'one')) isDeleted = await this.#remove(schedule) || isDeleted
+    return isDeleted
   }
 
   async list (): Promise<SeenSchedule[]> {
     const topics = new Set(await this.#topics.request(async client => await client.hvals(`${this.#directory}topics`)))
     const lists = await Promise.all([...topics].map(async topic => {
-      const { schedules } = await this.#read(topic, 'all')
-      const homes = await this.#homesOf(schedules.map(({ record }) => record.name))
-      return schedules.filter((_, index) => homes[index] === topic).map(({ record }) => ({
-        name: record.name,
-        topic,
-        timing: timingOfRule(record.rule),
-        nextTickMs: record.position.dueMs,
-        droppedTicks: record.droppedTicks
-      }))
+      const { nowMs, schedules } = await this.#read(topic, 'all', '')
+      const homes = await this.#entries('topics', schedules.map(({ id }) => id))
+      return schedules.filter((_, index) => homes[index] === topic).map(schedule => seenSchedule(schedule, nowMs))
     }))
     return lists.flat()
   }
 
+  async find (name: string, topic: string | undefined): Promise<StoredSchedule | undefined> {
+    const [found] = await this.#chosen(name, topic, 'body')
+    return found && withJobs(seenSchedule(found, found.nowMs), jobsOf(found, found.template))
+  }
+
+  async setPaused (name: string, topic: string | undefined, isPaused: boolean): Promise<boolean> {
+    for (let left = triesMax; left > 0; left--) {
+      const [found] = await this.#chosen(name, topic, 'one')
+      if (found === undefined) return false
+      if (await this.#advance(found, withPause(found, found.nowMs, isPaused))) return true
+    }
+    throw contended(name)
+  }
+
+  async trigger (name: string, topic: string | undefined): Promise<number | undefined> {
+    for (let left = triesMax, notBeforeMs = 0; left > 0; left--) {
+      const [found] = await this.#chosen(name, topic, 'body')
+      if (found === undefined) return undefined
+      const plan = planTrigger(found.table, found, { ...found, notBeforeMs })
+      const run = await this.#run(found, plan)
+      if (typeof run === 'number') return run
+      if (run === 'taken') notBeforeMs = plan.tickMs + 1
+    }
+    throw contended(name)
+  }
+
   /** Takes a step of the topic's schedules that are due. @returns the pause before the next sweep */
   async tick (topic: string): Promise<number> {
-    const { nowMs, schedules } = await this.#read(topic, 'due')
-    const homes = await this.#homesOf(schedules.map(({ record }) => record.name))
+    const { schedules } = await this.#read(topic, 'due', this.#ticking.offset(topic))
     try {
-      await Promise.all(schedules.map(async ({ text, record }, index) => {
-        // The record stays, because the call that moves the schedule may not have read its position yet.
-        if (homes[index] !== topic) await this.#topics.run('endSchedule', topic, [record.name, text, 'stop'])
-        else await this.#step(topic, text, record, nowMs)
-      }))
-      return 0
+      const changes = await Promise.all(schedules.map(async schedule => await this.#step(schedule)))
+      const pauseMs = this.#ticking.turnPage(topic, changes)
+      // If another program has taken the steps, the next sweep finds the topic's other deadlines.
+      return pauseMs === Infinity ? 0 : pauseMs
     } catch (error) {
       if ((error as RingMQError).code !== 'QUEUE_FULL') throw error
       return fullRetryMs
     }
   }
 
-  /**
-   * Writes the record in the schedule's topic.
-   *
-   * @param previousOf  returns the record that the new one continues, given the one in that topic
-   * @param pauseMs     how long the record must not tick
-   */
-  async #write (
-    { name, job: { topic, body, priority, ttrMs, keepMs }, timing }: NewSchedule,
-    previousOf: (found: ScheduleRecord | undefined) => ScheduleRecord | undefined,
-    pauseMs = 0
-  ): Promise<void> {
-    for (let left = triesMax; left > 0; left--) {
-      const { nowMs, schedules: [found] } = await this.#read(topic, 'one', name)
-      const previous = previousOf(found?.record)
-      const before = previous && { ...previous, timing: timingOfRule(previous.rule) }
-      const position = new Timetable(timing).start(nowMs, before)
-      const { lastRun = 0, lastTopic = topic, droppedTicks = 0 } = previous ?? {}
-      const [rule, revision] = [ruleOf(timing), uuidHex(cryptoRandom)]
-      const record = { name, rule, priority, ttrMs, keepMs, position, lastRun, lastTopic, droppedTicks, revision }
-      const words = [name, found?.text ?? '', ...wordsOf(record, nowMs + pauseMs), body]
-      if (await this.#topics.run(found === undefined ? 'addSchedule' : 'replaceSchedule', topic, words) === 1) return
+  /** Returns false if the schedule waits. */
+  async #step (due: Read): Promise<boolean> {
+    const { id, name, topic, text } = due
+    if (this.#ticking.plan(due, due.nowMs, due.isRunning) === undefined) return false
+    const [[home, homeOfName], { schedules: [found] }] = await Promise.all([
+      this.#entries('topics', [id, name]),
+      this.#read(topic, 'body', id)
+    ])
+    const plan = found && this.#ticking.plan(found, found.nowMs, found.isRunning)
+    // The record stays, because an older program that moves the schedule may not have read its position yet.
+    if (home !== topic) await this.#topics.run('endSchedule', topic, [id, text])
+    else if (id !== name && homeOfName === topic) await this.#remove(due)
+    else if (plan !== undefined && (plan.tickMs === undefined || await this.#run(found!, plan) === 'taken')) {
+      await this.#advance(found!, { ...found!, ...afterRun(plan, undefined) })
     }
-    throw contended(name)
+    return true
   }
 
-  async #step (topic: string, text: string, record: ScheduleRecord, nowMs: number): Promise<void> {
-    const { name, rule, priority, ttrMs, keepMs, lastRun, lastTopic } = record
-    const lastState = await this.#topics.run('stateOf', lastTopic, [textOf(lastRun)]) as Buffer | null
-    const state = lastState?.toString() as JobState | undefined
-    const isLastRunning = isRunning({ topic: lastTopic, state }, topic)
-    const { uniqueId, after } = planStep(name, timingOfRule(rule), record, nowMs, isLastRunning)
-    const words = [name, text, ...wordsOf({ ...record, ...after(undefined) })]
-    if (uniqueId === undefined) {
-      await this.#topics.run('stepSchedule', topic, words)
-      return
+  /** Returns the id of the run, or why nothing has changed. */
+  async #run (schedule: Read, plan: Plan): Promise<number | 'stale' | 'taken'> {
+    const { jobs, onChildFailure = '' } = runOf(schedule, schedule.template, plan.tickMs!)
+    const [{ registry }, topics] = [this.#topics, [...new Set(jobs.map(({ topic }) => topic))]]
+    const ids = await registry.newIds(jobs.length, topics)
+    const words = [
+      ...wordsOf(schedule, { ...schedule, ...afterRun(plan, ids.at(-1)) }),
+      ...flowWords(this.#topics, jobs, ids, onChildFailure)
+    ]
+    const [result] = await Promise.all([
+      this.#topics.run('runSchedule', schedule.topic, words),
+      registry.remember(topics)
+    ])
+    return result === 1 ? ids.at(-1)! : result === keyIsTaken ? 'taken' : 'stale'
+  }
+
+  async #advance (before: Read, after: Schedule): Promise<boolean> {
+    return await this.#topics.run('advanceSchedule', before.topic, wordsOf(before, after)) === 1
+  }
+
+  async #remove (schedule: Schedule): Promise<boolean> {
+    const isRemoved = await this.#topics.run('endSchedule', schedule.topic, [schedule.id]) === 1
+    await this.#unregister(schedule.name, schedule)
+    return isRemoved
+  }
+
+  async #chosen (name: string, topic: string | undefined, what: 'one' | 'body'): Promise<Read[]> {
+    const places = topic === undefined ? await this.#places(name, schedulesMax) : await this.#placesIn(name, topic)
+    const found: Read[] = []
+    for (const place of places) {
+      // Three are enough to show that the name is ambiguous.
+      if (found.push(...(await this.#read(place.topic, what, place.id)).schedules) === 3) break
     }
-    const [id] = await this.#topics.registry.newIds(1, [topic]) as [number]
-    words.push(
-      JSON.stringify({ ...record, ...after(id), lastTopic: topic }),
-      textOf(id),
-      uniqueId,
-      priority,
-      ttrMs,
-      keepMs ?? ''
-    )
-    await Promise.all([this.#topics.run('stepSchedule', topic, words), this.#topics.registry.remember([topic])])
+    return chosen(found, topic)
   }
 
-  /**
-   * Removes and returns the record in a topic that the schedule has left. It reads the record before the directory: if
-   * another program sets the schedule in this topic again, either the directory or the revision shows that.
-   */
-  async #take (topic: string, name: string): Promise<ScheduleRecord | undefined> {
-    for (let left = triesMax; left > 0; left--) {
-      const { schedules: [found] } = await this.#read(topic, 'one', name)
-      if (found === undefined || (await this.#homesOf([name]))[0] === topic) return found?.record
-      if (await this.#topics.run('endSchedule', topic, [name, found.text, 'remove']) === 1) return found.record
-    }
-    throw contended(name)
+  async #read (
+    topic: string,
+    what: 'all' | 'due' | 'one' | 'body',
+    which: Argument
+  ): Promise<{ nowMs: number, schedules: Read[] }> {
+    const response = await this.#topics.run('readSchedules', topic, [what, which])
+    const [nowMs, found] = response as [number, Array<[text: Buffer, isRunning: number, body: Buffer]>]
+    const schedules = found.map(([text, isRunning, body]) => {
+      const record = JSON.parse(String(text)) as ScheduleRecord
+      const schedule = scheduleOf({ ...record, ...record.position, id: record.name, topic })
+      return { ...schedule, text: String(text), nowMs, isRunning: isRunning === 1, template: { ...record, body } }
+    })
+    return { nowMs, schedules }
   }
 
-  async #read (topic: string, ...which: readonly ['due' | 'all'] | readonly ['one', string]): Promise<Read> {
-    const [nowMs, records] = await this.#topics.run('readSchedules', topic, which) as [number, Buffer[]]
-    return { nowMs, schedules: records.map(String).map(text => ({ text, record: JSON.parse(text) as ScheduleRecord })) }
+  // ---- the directory
+
+  async #register (name: string, topic: string): Promise<{ id: string, isNew: boolean }> {
+    const words = [name, aliasOf(name, topic), topic, uuidHex(cryptoRandom)]
+    const entry = await this.#topics.runAt('registerSchedule', this.#directory, words) as [Buffer, number] | null
+    if (entry === null) throw tooManySchedules()
+    return { id: String(entry[0]), isNew: entry[1] === 1 }
   }
 
-  /** Returns the topics that the directory has for these names. */
-  async #homesOf (names: readonly string[]): Promise<Array<string | null>> {
-    if (names.length === 0) return []
-    return await this.#topics.request(async client => await client.hmget(`${this.#directory}topics`, ...names))
+  /** Removes an entry if it has no record. */
+  async #unregister (name: string, { id, topic }: Place): Promise<void> {
+    const [stamp] = await this.#entries('stamps', [id])
+    if ((await this.#read(topic, 'one', id)).schedules.length > 0) return
+    await this.#topics.runAt('unregisterSchedule', this.#directory, [name, id, topic, stamp ?? ''])
+  }
+
+  async #places (name: string, aliasesMax: number): Promise<Place[]> {
+    const pairs = await this.#topics.runAt('namedSchedules', this.#directory, [name, aliasesMax]) as Buffer[][]
+    return pairs.map(([id, topic]) => ({ id: String(id), topic: String(topic) }))
+  }
+
+  async #placesIn (name: string, topic: string): Promise<Place[]> {
+    const ids = [name, aliasOf(name, topic)]
+    const homes = await this.#entries('topics', ids)
+    return ids.filter((_, index) => homes[index] === topic).map(id => ({ id, topic }))
+  }
+
+  async #entries (hash: 'topics' | 'stamps', ids: readonly string[]): Promise<Array<string | null>> {
+    if (ids.length === 0) return []
+    return await this.#topics.request(async client => await client.hmget(this.#directory + hash, ...ids))
   }
 }
 
-const laterOf = (a: ScheduleRecord | undefined, b: ScheduleRecord | undefined): ScheduleRecord | undefined =>
-  (b?.position.sinceMs ?? -Infinity) > (a?.position.sinceMs ?? -Infinity) ? b : a
-
-const wordsOf = (record: ScheduleRecord, earliestMs = -Infinity): Argument[] => [
-  JSON.stringify(record),
-  Math.max(record.position.dueMs, earliestMs),
-  record.position.sinceMs
-]
+/** Returns the arguments of a compare-and-set. @param more  the fields of the record that no tick changes */
+function wordsOf (before: Read | undefined, after: Schedule, more?: object): Argument[] {
+  const { id, topic, rule, lastRun, droppedTicks, ...position } = rowOf(after)
+  const record = { name: id, rule, position, lastRun, lastTopic: topic, droppedTicks, ...more }
+  return [id, before?.text ?? '', JSON.stringify(record), position.dueMs, position.sinceMs]
+}
 
 const contended = (name: string): RingMQError =>
   new RingMQError('UNAVAILABLE', `other programs keep changing the schedule ${name}`, { canRetry: true })

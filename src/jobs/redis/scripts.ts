@@ -229,10 +229,11 @@ if hasMore then finishes().removeExpired(${sweepJobsMax / 10}) end
 for _, key in ipairs(timed) do awaitFirst(key) end
 if not hasMore then return next end
 awaitFirst(base .. 'expiring')
+if redis.call('EXISTS', base .. 'due') == 0 then return next end
 ${findingDue}
-if #dueSchedules(1) > 0 then return ${Swept.schedulesAreDue} end
-awaitFirst(base .. 'due')
-return next
+if #dueSchedules(1, 0) > 0 then return ${Swept.schedulesAreDue} end
+local tick = nextTick()
+return tick and (next < 0 or tick - now < next) and tick - now or next
 `
   ),
 

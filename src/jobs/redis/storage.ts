@@ -10,12 +10,13 @@ import { parsedUrl } from '../connection-problems.ts'
 import { RedisConnection, type RedisConnectionOptions } from './connection.ts'
 import { admittingPause } from './control.ts'
 import { type PolledJob, RedisResults } from './results.ts'
+import { newJobsOf } from '../schedules/schedule.ts'
 import { RedisSchedules } from './schedules.ts'
 import { Swept } from './scripts.ts'
 import { type Argument, RedisTopics, textOf } from './topics.ts'
 import { flowWords, jobWords, seenJob, storedJob } from './words.ts'
 import { matching } from '../search-step.ts'
-import type { AddedJob, Cancellation, JobSearch, SearchPage } from '../storage-control.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -244,10 +245,7 @@ export class RedisStorage implements JobStorage {
 
   async addFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
     const topics = topicsOf(jobs)
-    if (this.#options.isCluster && topics.length > 1) {
-      const found = `this one has ${JSON.stringify(topics[0])} and ${JSON.stringify(topics[1])}`
-      throw new RingMQError('NOT_SUPPORTED', `in a Redis Cluster, all jobs of a flow need the same topic, but ${found}`)
-    }
+    this.#checkFlow(topics)
     const { registry } = this.#topics
     const [, ids] = await Promise.all([this.#results.upgrade(), registry.newIds(jobs.length, topics)])
     const { topic } = jobs.at(-1)!
@@ -300,16 +298,36 @@ export class RedisStorage implements JobStorage {
   }
 
   async setSchedule (schedule: NewSchedule): Promise<void> {
+    this.#checkFlow(topicsOf(newJobsOf(schedule)))
     await this.#results.upgrade()
     await this.#schedules.set(schedule)
   }
 
-  async deleteSchedule (name: string): Promise<boolean> {
-    return await this.#schedules.delete(name)
+  async deleteSchedule (name: string, topic?: string): Promise<boolean> {
+    return await this.#schedules.delete(name, topic)
+  }
+
+  async findSchedule (name: string, topic?: string): Promise<StoredSchedule | undefined> {
+    return await this.#schedules.find(name, topic)
+  }
+
+  async setSchedulePaused (name: string, topic: string | undefined, isPaused: boolean): Promise<boolean> {
+    return await this.#schedules.setPaused(name, topic, isPaused)
+  }
+
+  async triggerSchedule (name: string, topic?: string): Promise<number | undefined> {
+    return await this.#schedules.trigger(name, topic)
   }
 
   async listSchedules (): Promise<SeenSchedule[]> {
     return await this.#schedules.list()
+  }
+
+  #checkFlow (topics: readonly string[]): void {
+    if (this.#options.isCluster && topics.length > 1) {
+      const found = `this one has ${JSON.stringify(topics[0])} and ${JSON.stringify(topics[1])}`
+      throw new RingMQError('NOT_SUPPORTED', `in a Redis Cluster, all jobs of a flow need the same topic, but ${found}`)
+    }
   }
 
   async #claim (topic: string, count: number, token: string): Promise<StoredJob[]> {

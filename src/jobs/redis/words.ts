@@ -22,7 +22,7 @@ export const flowWords = (
   topics: RedisTopics,
   jobs: readonly NewFlowJob[],
   ids: readonly number[],
-  onChildFailure: ChildFailurePolicy
+  onChildFailure: ChildFailurePolicy | ''
 ): Argument[] => [
   onChildFailure,
   jobs.at(-1)!.uniqueId ?? '',

@@ -2,23 +2,18 @@
  * The schedules in a SQLite file. Whichever process sweeps first takes a step, in the transaction that puts its job.
  */
 import { bufferOf } from '../../base/buffers.ts'
-import { aheadMsMax, type Position, Timetable } from '../../base/timing/timetable.ts'
-import { ruleOf, schedulesMax, timingOfRule } from '../../base/timing/timing.ts'
+import type { ScheduledJobs } from '../../base/domain/scheduled-jobs.ts'
+import type { JobNode } from '../flow-rules.ts'
+import type { ScheduleStore } from '../schedules/local-schedules.ts'
+import { aliasRange, dueRanges, rowOf, scheduleOf, type ScheduleRow, shiftMs } from '../schedules/rows.ts'
+import type { Schedule, Template } from '../schedules/schedule.ts'
+import { sweepStepsMax } from '../schedules/ticking.ts'
+import type { NewFlowJob } from '../storage-features.ts'
 import type { SQLiteFile } from './file.ts'
 import type { SQLiteJobs } from './jobs.ts'
 import type { SQLiteNodes } from './nodes.ts'
-import type { NewSchedule, SeenSchedule } from '../storage-features.ts'
-import { clockCheckMs, fullRetryMs, step, sweepStepsMax, tooManySchedules } from '../ticking.ts'
 
-interface Row extends Position {
-  readonly name: string
-  readonly rule: string
-  readonly lastRun: number
-  readonly droppedTicks: number
-  readonly topic: string
-}
-
-interface JobRow {
+interface TemplateRow {
   readonly priority: number
   readonly ttrMs: number
   readonly key: string | null
@@ -27,86 +22,106 @@ interface JobRow {
 }
 
 const selection = `
-  SELECT name, rule, due_ms AS dueMs, utc_offset_ms AS utcOffsetMs, since_ms AS sinceMs, last_run AS lastRun,
+  SELECT name AS id, rule, due_ms AS dueMs, utc_offset_ms AS utcOffsetMs, since_ms AS sinceMs, last_run AS lastRun,
     dropped_ticks AS droppedTicks, topic
   FROM ringmq_schedules`
+const dueSelections = dueRanges('?').map(([time, from, to]) =>
+  `SELECT name FROM ringmq_schedules WHERE ${time}_ms BETWEEN ${from} AND ${to}`
+)
+const duePage = `${dueSelections.join(' UNION ALL ')} LIMIT ${sweepStepsMax} OFFSET ?`
 
-export class SQLiteSchedules {
+export class SQLiteSchedules implements ScheduleStore {
   readonly #file: SQLiteFile
   readonly #jobs: SQLiteJobs
   readonly #nodes: SQLiteNodes
+  readonly #checkCapacity: () => void
 
-  constructor (file: SQLiteFile, jobs: SQLiteJobs, nodes: SQLiteNodes) {
+  constructor (file: SQLiteFile, jobs: SQLiteJobs, nodes: SQLiteNodes, checkCapacity: () => void) {
     this.#file = file
     this.#jobs = jobs
     this.#nodes = nodes
+    this.#checkCapacity = checkCapacity
+  }
+
+  get nowMs (): number {
+    return this.#jobs.nowMs
+  }
+
+  get count (): number {
+    if (!this.#file.hasFeatures) return 0
+    return this.#file.get<{ count: number }>('SELECT count(*) AS count FROM ringmq_schedules')!.count
+  }
+
+  get nextTickMs (): number {
+    const sql = 'SELECT min(due_ms) AS ms FROM ringmq_schedules WHERE due_ms >= ? AND due_ms < ?'
+    const firstAt = (shift: number): number =>
+      (this.#file.get<{ ms: number | null }>(sql, shift, shift + shiftMs)!.ms ?? Infinity) - shift
+    return Math.min(firstAt(0), firstAt(shiftMs))
+  }
+
+  all (): Schedule[] {
+    return this.#select('')
+  }
+
+  get (id: string): Schedule | undefined {
+    return this.#select('WHERE name = ?', id)[0]
+  }
+
+  named (name: string, topic?: string): Schedule[] {
+    return this.#select('WHERE name = ? OR name BETWEEN ? AND ?', name, ...aliasRange(name, topic))
+  }
+
+  due (offset: number): string[] {
+    const times = dueSelections.map(() => this.nowMs)
+    return this.#file.all<{ name: string }>(duePage, ...times, offset).map(({ name }) => name)
+  }
+
+  template ({ id }: Schedule): Template {
+    const sql = 'SELECT priority, ttr_ms AS ttrMs, key, keep_ms AS keepMs, body FROM ringmq_schedules WHERE name = ?'
+    const { priority, ttrMs, key, keepMs, body } = this.#file.get<TemplateRow>(sql, id)!
+    return { body: bufferOf(body), priority, ttrMs, key: key ?? undefined, keepMs: keepMs ?? undefined }
   }
 
   /** A full file still lets a schedule be replaced, so that a program can start and work off the backlog. */
-  set ({ name, job, timing }: NewSchedule, checkCapacity: () => void): void {
-    const before = this.#file.hasFeatures ? this.#file.get<Row>(`${selection} WHERE name = ?`, name) : undefined
-    if (before === undefined) {
-      checkCapacity()
-      this.#file.requireFeatures()
-      const { count } = this.#file.get<{ count: number }>('SELECT count(*) AS count FROM ringmq_schedules')!
-      if (count >= schedulesMax) throw tooManySchedules()
-    }
-    const previous = before && { timing: timingOfRule(before.rule), position: before }
-    const { dueMs, utcOffsetMs, sinceMs } = new Timetable(timing).start(this.#jobs.nowMs, previous)
-    const progression = [dueMs, utcOffsetMs, sinceMs, before?.lastRun ?? 0, before?.droppedTicks ?? 0]
-    const template = [job.topic, job.priority, job.ttrMs, job.key ?? null, job.keepMs ?? null, job.body]
+  set (schedule: Schedule, { priority, ttrMs, key, keepMs, body }: Template): void {
+    const { id, topic } = schedule
+    if (this.get(id) === undefined) this.#checkCapacity()
+    this.#file.requireFeatures()
     const sql = 'REPLACE INTO ringmq_schedules VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)'
-    this.#file.run(sql, name, ruleOf(timing), ...progression, ...template)
+    this.#file.run(sql, id, ...valuesOf(schedule), topic, priority, ttrMs, key ?? null, keepMs ?? null, body)
   }
 
-  delete (name: string): boolean {
-    return this.#file.run('DELETE FROM ringmq_schedules WHERE name = ?', name) === 1
-  }
-
-  list (): SeenSchedule[] {
-    return this.#file.all<Row>(selection).map(({ name, topic, rule, dueMs, droppedTicks }) => (
-      { name, topic, timing: timingOfRule(rule), nextTickMs: dueMs, droppedTicks }
-    ))
-  }
-
-  /** @returns the milliseconds until the next call is needed */
-  tick (hasCapacity: () => boolean): number {
-    const { nowMs } = this.#jobs
-    for (let left = sweepStepsMax; left > 0; left--) {
-      const first = this.#file.get<Row>(`${selection} ORDER BY due_ms LIMIT 1`)
-      if (first === undefined) return Infinity
-      const due = first.dueMs <= nowMs
-        ? first
-        : this.#file.get<Row>(`${selection} WHERE since_ms > ? LIMIT 1`, nowMs + aheadMsMax)
-      if (due === undefined) return Math.min(clockCheckMs, first.dueMs - nowMs)
-      if (!hasCapacity()) return fullRetryMs
-      this.#step(due)
-    }
-    return 0
-  }
-
-  #step (row: Row): void {
-    const { name, rule } = row
-    const before = { ...row, position: row }
-    const { position, lastRun, droppedTicks } = step(name, timingOfRule(rule), before, this.#jobs.nowMs, {
-      topic: row.topic,
-      find: id => this.#nodes.node(id),
-      put: uniqueId => this.#put(row, uniqueId)
-    })
+  update (schedule: Schedule): void {
     const sql = `
-      UPDATE ringmq_schedules SET due_ms = ?, utc_offset_ms = ?, since_ms = ?, last_run = ?, dropped_ticks = ?
+      UPDATE ringmq_schedules SET rule = ?, due_ms = ?, utc_offset_ms = ?, since_ms = ?, last_run = ?, dropped_ticks = ?
       WHERE name = ?`
-    this.#file.run(sql, position.dueMs, position.utcOffsetMs, position.sinceMs, lastRun, droppedTicks, name)
+    this.#file.run(sql, ...valuesOf(schedule), schedule.id)
   }
 
-  #put ({ name, topic }: Row, uniqueId: string): number | undefined {
-    const sql = 'SELECT priority, ttr_ms AS ttrMs, key, keep_ms AS keepMs, body FROM ringmq_schedules WHERE name = ?'
-    const { priority, ttrMs, key, keepMs, body } = this.#file.get<JobRow>(sql, name)!
-    const options = { key: key ?? undefined, keepMs: keepMs ?? undefined }
-    const job = { topic, body: bufferOf(body), priority, delayMs: 0, ttrMs, uniqueId, ...options }
-    if (this.#nodes.holderOf(job) !== undefined) return undefined
-    const id = this.#nodes.insert(job)
+  delete ({ id }: Schedule): void {
+    this.#file.run('DELETE FROM ringmq_schedules WHERE name = ?', id)
+  }
+
+  job (id: number): JobNode | undefined {
+    return this.#nodes.node(id)
+  }
+
+  put ({ jobs, onChildFailure }: ScheduledJobs<NewFlowJob>): number | undefined {
+    this.#checkCapacity()
+    if (this.#nodes.holderOf(jobs.at(-1)!) !== undefined) return undefined
+    const id = onChildFailure === undefined
+      ? this.#nodes.insert(jobs[0]!)
+      : this.#nodes.insertFlow(jobs, onChildFailure)
     this.#file.run('UPDATE {jobs} SET is_run = 1 WHERE id = ?', id)
     return id
   }
+
+  #select (where: string, ...values: string[]): Schedule[] {
+    return this.#file.hasFeatures ? this.#file.all<ScheduleRow>(`${selection} ${where}`, ...values).map(scheduleOf) : []
+  }
+}
+
+function valuesOf (schedule: Schedule): Array<string | number> {
+  const { rule, dueMs, utcOffsetMs, sinceMs, lastRun, droppedTicks } = rowOf(schedule)
+  return [rule, dueMs, utcOffsetMs, sinceMs, lastRun, droppedTicks]
 }

@@ -14,6 +14,7 @@ import { SQLiteFile } from './file.ts'
 import { SQLiteJobs } from './jobs.ts'
 import { SQLiteLimits } from './limits.ts'
 import { SQLiteNodes } from './nodes.ts'
+import { LocalSchedules } from '../schedules/local-schedules.ts'
 import { SQLiteSchedules } from './schedules.ts'
 import {
   type JobCounts,
@@ -26,7 +27,7 @@ import {
   type StoredJob,
   sweepJobsMax
 } from '../storage.ts'
-import type { AddedJob, Cancellation, JobSearch, SearchPage } from '../storage-control.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -71,7 +72,7 @@ export class SQLiteStorage implements JobStorage {
   readonly #limits: SQLiteLimits
   readonly #nodes: SQLiteNodes
   readonly #control: SQLiteControl
-  readonly #schedules: SQLiteSchedules
+  readonly #schedules: LocalSchedules
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: SQLiteStorageOptions) {
@@ -87,7 +88,9 @@ export class SQLiteStorage implements JobStorage {
     this.#limits = new SQLiteLimits(this.#file, this.#jobs)
     this.#nodes = new SQLiteNodes(this.#file, this.#jobs, this.#limits, this.#bytesMax)
     this.#control = new SQLiteControl(this.#file, this.#jobs, this.#nodes)
-    this.#schedules = new SQLiteSchedules(this.#file, this.#jobs, this.#nodes)
+    this.#schedules = new LocalSchedules(
+      new SQLiteSchedules(this.#file, this.#jobs, this.#nodes, () => this.#checkCapacity())
+    )
   }
 
   async open (): Promise<void> {
@@ -151,7 +154,7 @@ export class SQLiteStorage implements JobStorage {
       return Math.min(
         this.#control.expireBuried(),
         this.#nodes.removeExpired() ? 0 : Infinity,
-        this.#schedules.tick(() => this.#hasCapacity()),
+        this.#schedules.tick(),
         this.#limits.nextTokenMs(topics),
         this.#jobs.nextDeadlineMs()
       )
@@ -223,15 +226,27 @@ export class SQLiteStorage implements JobStorage {
   }
 
   async setSchedule (schedule: NewSchedule): Promise<void> {
-    await this.#transact(() => this.#schedules.set(schedule, () => this.#checkCapacity()))
+    await this.#transact(() => this.#schedules.set(schedule))
   }
 
-  async deleteSchedule (name: string): Promise<boolean> {
-    return await this.#transact(() => this.#file.hasFeatures && this.#schedules.delete(name))
+  async deleteSchedule (name: string, topic?: string): Promise<boolean> {
+    return await this.#transact(() => this.#schedules.delete(name, topic))
+  }
+
+  async findSchedule (name: string, topic?: string): Promise<StoredSchedule | undefined> {
+    return await this.#transact(() => this.#schedules.find(name, topic))
+  }
+
+  async setSchedulePaused (name: string, topic: string | undefined, isPaused: boolean): Promise<boolean> {
+    return await this.#transact(() => this.#schedules.setPaused(name, topic, isPaused))
+  }
+
+  async triggerSchedule (name: string, topic?: string): Promise<number | undefined> {
+    return await this.#transact(() => this.#schedules.trigger(name, topic))
   }
 
   async listSchedules (): Promise<SeenSchedule[]> {
-    return await this.#transact(() => this.#file.hasFeatures ? this.#schedules.list() : [])
+    return await this.#transact(() => this.#schedules.list())
   }
 
   #transact<T> (run: () => T): Promise<T> {

@@ -63,7 +63,12 @@ import {
   handleElectLeaders,
   handleListPartitionReassignments
 } from './requests/reassignments.ts'
-import { handleScheduleDelete, handleScheduleList, handleScheduleSet } from './requests/schedules.ts'
+import {
+  handleScheduleControl,
+  handleScheduleDelete,
+  handleScheduleList,
+  handleScheduleSet
+} from './requests/schedules.ts'
 import { handleCreatePartitions, handleCreateTopics, handleDeleteTopics } from './requests/topics.ts'
 import {
   handleAddOffsetsToTxn,
@@ -175,6 +180,7 @@ export const routes: Routes = {
   scheduleSet: handleScheduleSet,
   scheduleDelete: handleScheduleDelete,
   scheduleList: handleScheduleList,
+  scheduleControl: handleScheduleControl,
   joinGroup: handleJoinGroup,
   syncGroup: handleSyncGroup,
   heartbeat: handleHeartbeat,

@@ -1,5 +1,6 @@
 /** Deletes a schedule. Its earlier runs stay. The response has the deleted schedule, or none if there was none. */
 import { defineApi } from '../api.ts'
+import { retryToken } from '../jobs.ts'
 import { schedulePlace, schedulesResponse } from '../schedules.ts'
 import { string } from '../schema.ts'
 
@@ -11,8 +12,9 @@ export const scheduleDelete = defineApi({
   request: {
     ...schedulePlace,
     name: string(),
-    /** If it is not empty, the schedule of another tube is left alone. */
-    tube: string().or('')
+    /** It may be empty if only one tube has a schedule with this name. */
+    tube: string().or(''),
+    retry: retryToken.or(null).tagged(0)
   },
   response: schedulesResponse
 })

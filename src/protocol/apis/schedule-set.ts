@@ -1,32 +1,26 @@
 /**
  * Creates or replaces a schedule, which stores a message or puts a job at each tick. A schedule whose ticks are
  * unchanged keeps its next one, so the request may be repeated. The response has the schedule, once it is committed.
+ *
+ * Version 1 adds flows and `keepFailedMs`, which need feature level 14.
  */
 import { defineApi } from '../api.ts'
-import { schedulePlace, schedulesResponse, scheduleTiming } from '../schedules.ts'
-import { array, byteString, int64, string } from '../schema.ts'
+import { retryToken } from '../jobs.ts'
+import { schedulePlace, schedulesResponse, scheduleTemplate, scheduleTiming } from '../schedules.ts'
+import { string } from '../schema.ts'
 
 export const scheduleSet = defineApi({
   key: 10034,
   name: 'scheduleSet',
-  versions: [0, 0],
+  versions: [0, 1],
   flexibleSince: 0,
   request: {
     ...schedulePlace,
-    /** Up to 200 bytes. It is unique in a partition, and among the schedules of all tubes. */
+    /** Up to 200 bytes. It is unique in a partition or a tube. */
     name: string(),
     timing: scheduleTiming,
-    /** The message's value, or the job's body. */
-    value: byteString().nullable(),
-    /** This field and the next are for messages. */
-    key: byteString().nullable().or(null),
-    headers: array({ key: string(), value: byteString().nullable() }).or([]),
-    /** This field and the following ones are for jobs, as in JobPut. */
-    tube: string().or(''),
-    priority: int64().or(0),
-    ttrMs: int64().or(0),
-    jobKey: string().or(''),
-    keepMs: int64().or(0)
+    ...scheduleTemplate(1),
+    retry: retryToken.or(null).tagged(0)
   },
   response: schedulesResponse
 })

@@ -189,7 +189,8 @@ export class PartitionCluster extends Cluster<PartitionState> {
             load: async () => {
               this.loadsNeeded--
             },
-            events: { ticked: () => {}, warn: (_name, problem) => this.scheduleWarnings.push(problem) }
+            featureLevel: () => featureLevel,
+            events: { ticked: () => {}, missed: () => {}, warn: (_, problem) => this.scheduleWarnings.push(problem) }
           },
           reads: readsOf(new SegmentReader({ disk: node.disk, clock: this.scheduler.clock }), directory),
           share: new TurnShare(() => node.system.turn),

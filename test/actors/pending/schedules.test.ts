@@ -156,7 +156,7 @@ t.test('a short jump of the clock runs nothing, and a long one silences nothing'
   t.ok(await jump(80_000) > 0)
   await cluster.run(90_000)
   t.ok(cluster.scheduler.clock.wallMs() - ticksAt(leader).at(-1)! <= 20_000)
-  t.match(cluster.scheduleWarnings, [/check the brokers' clocks/])
+  t.match(cluster.scheduleWarnings, [/of its ticks did not run/, /check the brokers' clocks/])
   await done(cluster)
 })
 

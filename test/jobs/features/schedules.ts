@@ -13,6 +13,7 @@ import {
   type FeatureSubject,
   type FullStorage,
   hourMs,
+  resultOf,
   take,
   takeSoon
 } from './kit.ts'
@@ -80,9 +81,9 @@ export function schedules (check: Check): void {
     await subject.advance(hourMs)
     await next.setSchedule(scheduleOf('report', timing))
     await takeSoon(next, 'a')
-    await next.setSchedule(scheduleOf('report', timing, { topic: 'b', ...bodyOf('changed') }))
+    await next.setSchedule(scheduleOf('report', timing, bodyOf('changed')))
     t.strictSame(await take(next, ['a', 'b']), [])
-    t.match(await passHours(next, subject, 1), { length: 1, 0: { topic: 'b' } })
+    t.match(await passHours(next, subject, 1), { length: 1, 0: { topic: 'a' } })
     t.strictSame(bodiesOf(await take(next, ['a', 'b'], 9)), ['changed'])
 
     await next.setSchedule(scheduleOf('report', timingOf({ cron: '0 9 1 1 *', timeZone: 'Asia/Tokyo' }, 'jobs')))
@@ -104,15 +105,156 @@ export function schedules (check: Check): void {
     t.equal((await take(storage, 'a', 9)).length, 1)
   })
 
-  check('a run that waits in the former topic of a schedule drops no tick', async (t, storage, subject) => {
-    const timing = await hourly(subject)
-    const passIn = async (topic: string): Promise<number> => {
-      await storage.setSchedule(scheduleOf('report', timing, { topic }))
-      return (await passHours(storage, subject, 1))[0]!.droppedTicks
+  check('a name belongs to its topic', async (t, storage, subject) => {
+    const [name, timing] = [`daily|${crypto.randomUUID()}`, await hourly(subject, { overlap: 'allow' })]
+    const warnings = t.capture(process, 'emitWarning')
+    for (const topic of ['a', 'b', 'c', 'b']) {
+      await storage.setSchedule(scheduleOf(name, timing, { topic, ...bodyOf(topic) }))
     }
-    t.strictSame([await passIn('a'), await passIn('b')], [0, 0])
-    t.equal((await take(storage, 'b', 9)).length, 1)
-    t.equal(await passIn('c'), 1, 'one that is reserved there does')
+    t.match(warnings(), { length: 1, 0: { args: [/of "b" is new, and the one of "a" keeps running/] } })
+    const ambiguous = { code: 'INVALID_ARGUMENT', message: /the option topic/ }
+    await t.rejects(storage.deleteSchedule(name), ambiguous)
+    await t.rejects(storage.findSchedule(name), ambiguous)
+    await t.rejects(storage.setSchedulePaused(name, undefined, true), ambiguous)
+    await t.rejects(storage.triggerSchedule(name), ambiguous)
+    t.equal((await passHours(storage, subject, 1)).length, 3)
+    const runs = await take(storage, ['a', 'b', 'c'], 9)
+    t.strictSame(runs.map(job => `${job.topic}${job.body} ${job.schedule!.name}`).sort(), [
+      `aa ${name}`,
+      `bb ${name}`,
+      `cc ${name}`
+    ])
+    for (const [topic, wasThere] of [['a', true], ['a', false], ['c', true]] as const) {
+      t.equal(await storage.deleteSchedule(name, topic), wasThere)
+    }
+    await storage.setSchedule(scheduleOf(name, timing, { topic: 'b' }))
+    t.match(await storage.listSchedules(), { length: 1, 0: { name, topic: 'b', lastRun: { jobId: Number } } })
+    t.strictSame([await storage.deleteSchedule(name), await storage.listSchedules()], [true, []])
+  })
+
+  check(
+    'the ticks of an outage run in turn, and one that falls due meanwhile is dropped',
+    async (t, storage, subject) => {
+      const schedule = scheduleOf('report', await hourly(subject, { window: '2h' }))
+      await storage.setSchedule(schedule)
+      const { nextTickMs } = (await storage.findSchedule('report'))!
+      await subject.advance(5 * hourMs)
+      for (const hours of [2, 3, 4]) {
+        const [job] = await takeSoon(storage, 'a')
+        t.equal(job!.schedule!.tickMs, nextTickMs + hours * hourMs)
+        if (hours === 2) await subject.advance(hourMs)
+        await storage.setSchedule(schedule)
+        t.strictSame(await take(storage, 'a'), [])
+        await end(storage, job, deleted)
+      }
+      t.strictSame(await take(storage, 'a'), [])
+      t.match(await storage.listSchedules(), [{ droppedTicks: 3, nextTickMs: nextTickMs + 6 * hourMs }])
+    }
+  )
+
+  check('schedules that wait their turn hold up no others', async (t, storage, subject) => {
+    const timing = await hourly(subject)
+    await Promise.all(
+      Array.from({ length: 40 }, async (_, index) => await storage.setSchedule(scheduleOf(`waits ${index}`, timing)))
+    )
+    await subject.advance(2 * hourMs)
+    await takeSoon(storage, 'a', 40)
+    await storage.setSchedule(scheduleOf('other', { ...timing, offsetMs: (timing.offsetMs + 0.75 * hourMs) % hourMs }))
+    await subject.advance(hourMs / 3)
+    t.strictSame(bodiesOf(await takeSoon(storage, 'a')), ['other'])
+  })
+
+  check('an overdue tick runs although the timing changes', async (t, storage, subject) => {
+    for (const timing of [{ every: '3650d' }, { cron: '0 9 29 2 *', timeZone: 'Asia/Tokyo' }] as const) {
+      await storage.setSchedule(scheduleOf('report', await hourly(subject)))
+      const { nextTickMs } = (await storage.findSchedule('report'))!
+      await subject.advance(hourMs)
+      await storage.setSchedule(scheduleOf('report', timingOf(timing, 'jobs')))
+      const [job] = await takeSoon(storage, 'a')
+      t.equal(job!.schedule!.tickMs, nextTickMs)
+      await end(storage, job, deleted)
+      t.match(await passHours(storage, subject, 1), [{ droppedTicks: 0, lastRun: { jobId: job!.id } }])
+    }
+  })
+
+  check('each tick runs while programs keep setting the schedule', async (t, storage, subject) => {
+    const [timing, other] = [await hourly(subject, { overlap: 'allow' }), await subject.connect()]
+    await storage.setSchedule(scheduleOf('report', timing))
+    const ticked = new AbortController()
+    const setters = [1, 2, 3].map(async priority => {
+      while (!ticked.signal.aborted) {
+        await other.setSchedule!(scheduleOf('report', timing, { priority }))
+        await new Promise(setImmediate)
+      }
+    })
+    try {
+      await subject.advance(2 * hourMs)
+      t.equal(new Set((await takeSoon(storage, 'a', 2)).map(job => job.schedule!.tickMs)).size, 2)
+    } finally {
+      ticked.abort()
+      await Promise.all(setters)
+    }
+  })
+
+  check(
+    'a paused schedule runs only when it is triggered, and stays paused when it is set',
+    async (t, storage, subject) => {
+      t.equal(await storage.setSchedulePaused('report', undefined, true), false)
+      t.strictSame(
+        [await storage.findSchedule('report'), await storage.triggerSchedule('report')],
+        [undefined, undefined]
+      )
+      await storage.setSchedule(scheduleOf('report', timingOf({ every: '3650d' }, 'jobs')))
+      t.equal(await storage.setSchedulePaused('report', undefined, true), true)
+      const schedule = scheduleOf('report', await hourly(subject), bodyOf('{"id": 1541815603606036481}'))
+      await storage.setSchedule(schedule)
+      const [paused] = await passHours(storage, subject, 3)
+      t.match([paused, await take(storage, 'a')], [{ isPaused: true, droppedTicks: 0 }, { length: 0 }])
+      t.strictSame(await storage.findSchedule('report', 'a'), { ...paused, job: schedule.job })
+      const ids = await Promise.all([1, 2, 3].map(async () => await storage.triggerSchedule('report')))
+      const runs = await takeSoon(storage, 'a', 3)
+      t.strictSame(new Set(runs.map(({ id }) => id)), new Set(ids))
+      await storage.setSchedulePaused('report', 'a', false)
+      const { isPaused: _, ...resumed } = paused!
+      t.strictSame(await storage.listSchedules(), [{
+        ...resumed,
+        lastRun: { jobId: runs[2]!.id, tickMs: runs[2]!.schedule!.tickMs }
+      }])
+      t.match(await passHours(storage, subject, 1), [{ droppedTicks: 1 }], 'a triggered job is the last run')
+    }
+  )
+
+  check('a schedule puts a flow, which counts as running until it has failed', async (t, storage, subject) => {
+    const child = { topic: 'a', ...bodyOf('part'), priority: 1, delayMs: 0, ttrMs: 100 * hourMs, parent: 1 }
+    const flow = { descendants: [child], onChildFailure: 'fail' } as const
+    const schedule = { ...scheduleOf('report', await hourly(subject)), flow }
+    await storage.setSchedule(schedule)
+    t.strictSame(await storage.findSchedule('report'), { ...(await storage.listSchedules())[0], ...schedule })
+    await passHours(storage, subject, 1)
+    t.match(await passHours(storage, subject, 1), [{ droppedTicks: 1 }])
+    const jobs = await take(storage, 'a', 9)
+    t.strictSame(bodiesOf(jobs), ['part'])
+    await end(storage, jobs[0], { to: 'buried' })
+    const [{ lastRun }] = await passHours(storage, subject, 1) as [SeenSchedule]
+    await end(storage, (await take(storage, 'a'))[0], resultOf('done'))
+    t.match(await takeSoon(storage, 'a'), [{
+      id: lastRun!.jobId,
+      schedule: { name: 'report', tickMs: lastRun!.tickMs }
+    }])
+    t.match(await storage.children(lastRun!.jobId), [{ result: Buffer.from('done') }])
+  })
+
+  check('a buried run expires, whichever program has put it', async (t, storage, subject) => {
+    const other = await subject.connect()
+    await other.setSchedule!(scheduleOf('report', timingOf({ every: '3650d' }, 'jobs'), { keepFailedMs: hourMs }))
+    const id = (await storage.triggerSchedule('report'))!
+    await end(storage, (await takeSoon(storage, 'a'))[0], { to: 'buried' })
+    t.match(await storage.find(id), { state: 'buried' })
+    await subject.advance(2 * hourMs)
+    await until(
+      async () => (await take(storage, 'a')).length === 0 && await storage.find(id) === undefined,
+      'it is gone'
+    )
   })
 
   check(

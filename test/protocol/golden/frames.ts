@@ -913,6 +913,14 @@ export const requests: readonly GoldenRequest[] = [
     frame: frame('2733 0000 0000005b 0001 61 00  01 00000000 02 6e 02 75 00')
   },
   {
+    api: apis.scheduleControl,
+    version: 0,
+    correlationId: 91,
+    clientId: 'a',
+    message: { name: 'n', tube: 'u', action: 'show' },
+    frame: frame('2736 0000 0000005b 0001 61 00  01 00000000 02 6e 02 75 05 73686f77 00')
+  },
+  {
     api: apis.scheduleList,
     version: 0,
     correlationId: 92,
@@ -2149,6 +2157,13 @@ export const responses: readonly GoldenResponse[] = [
     frame: frame(`
       00000023 00 00000000 0000 00
       02 0000000000000007 ff 01 00 00 00 03 00000001 00000000 00 00`)
+  },
+  {
+    api: apis.scheduleControl,
+    version: 0,
+    correlationId: 91,
+    message: { errorCode: 0, run: 7, isRepeated: true },
+    frame: frame('0000005b 00 00000000 0000 00 01 00 0000000000000007 ff 01 00 01 01')
   },
   ...[apis.scheduleSet, apis.scheduleDelete, apis.scheduleList].map(api => ({
     api,

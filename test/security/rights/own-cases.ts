@@ -172,8 +172,8 @@ const scheduleCases = [
       prepare: prepareSchedules,
       request: ({ name }) => ({ tube: name, name, timing, value, ttrMs: 1 })
     },
-    'in place of that of another tube': {
-      needs: ['Tube Write', 'Tube Delete'],
+    'with a name that another tube has too': {
+      needs: ['Tube Write'],
       prepare: async scene => await scene.jobSchedules(timing, '-old'),
       request: ({ name }) => ({ tube: name, name, timing, value, ttrMs: 1 })
     }
@@ -182,6 +182,21 @@ const scheduleCases = [
     'of a topic': { needs: ['Topic Write'], request: ({ name }) => ({ topic: name, name }) },
     'of a tube': { needs: ['Tube Delete'], request: ({ name }) => ({ tube: name, name }) },
     'by its name alone': { needs: ['Tube Delete'], prepare: prepareSchedules, request: ({ name }) => ({ name }) }
+  }),
+  ...casesOf('scheduleControl', {
+    'show one of a topic': { needs: ['Topic Read'], request: ({ name }) => ({ topic: name, name, action: 'show' }) },
+    'pause one of a topic': { needs: ['Topic Write'], request: ({ name }) => ({ topic: name, name, action: 'pause' }) },
+    'show one of a tube': { needs: ['Tube Read'], request: ({ name }) => ({ tube: name, name, action: 'show' }) },
+    'resume one of a tube': { needs: ['Tube Alter'], request: ({ name }) => ({ tube: name, name, action: 'resume' }) },
+    'trigger one of a tube': {
+      needs: ['Tube Write'],
+      request: ({ name }) => ({ tube: name, name, action: 'trigger' })
+    },
+    'pause by the name alone': {
+      needs: ['Tube Alter'],
+      prepare: prepareSchedules,
+      request: ({ name }) => ({ name, action: 'pause' })
+    }
   }),
   ...casesOf('scheduleList', {
     'of a topic': { needs: ['Topic Read'], request: ({ name }) => ({ topic: name }) },

@@ -110,6 +110,7 @@ export class Scene {
   /** Stores a schedule with the name of each tube, in the tube that has this suffix. Returns the covered tube. */
   async jobSchedules (timing: Timing, suffix = ''): Promise<Target> {
     for (const { name } of [this.inside, this.outside]) {
+      await this.admin.call(apis.scheduleDelete, 0, { name, tube: `${name}-old` })
       const request = { name, tube: name + suffix, timing, value: new Uint8Array(1), ttrMs: 1 }
       await found(async () => (await this.admin.call(apis.scheduleSet, 0, request)).schedules[0])
     }

@@ -10,7 +10,7 @@ import { buildBatch, encodeRecords, readRecords, type RecordInput } from '../../
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { PartitionConfig, RunTemplate, SetSchedule } from '../../partition/messages.ts'
 import type { PendingReplica, PendingState } from '../ports.ts'
-import type { Rejection, Run, Runs, StartedRun } from './runs.ts'
+import { needsPacking, type Rejection, type Run, type Runs, type StartedRun } from './runs.ts'
 
 /** Each run has the schedule's name, and its tick in decimal milliseconds since 1970. */
 const nameHeader = 'ringmq-schedule'
@@ -50,7 +50,8 @@ export class MessageRuns implements Runs {
   check ({ name, timing, template }: SetSchedule): Rejection | undefined {
     const { batchBytesMax = Infinity, compaction } = this.#options.limits()
     const { tube, priority, ttrMs, jobKey, keepMs, headers } = template
-    if (timing.overlap !== 'allow' || tube + jobKey !== '' || [priority, ttrMs, keepMs].some(number => number !== 0)) {
+    const hasJobOptions = [priority, ttrMs, keepMs].some(number => number !== 0) || needsPacking(template)
+    if (timing.overlap !== 'allow' || tube + jobKey !== '' || hasJobOptions) {
       return [ErrorCode.INVALID_REQUEST, 'only a schedule of jobs has a tube, job options or an overlap policy']
     }
     if (compaction?.isEnabled === true) {
@@ -68,6 +69,21 @@ export class MessageRuns implements Runs {
 
   payloadOf ({ key, value, headers }: RunTemplate): Uint8Array {
     return encodeRecords([{ key, value, headers }])
+  }
+
+  templateOf (_row: number, payload: Uint8Array): RunTemplate {
+    const [record] = readRecords(payload, 1)
+    const { key, value, headers } = record!
+    return { key, value, headers, tube: '', priority: 0, ttrMs: 0, jobKey: '', keepMs: 0 }
+  }
+
+  /** A run ends when its message is stored. */
+  isRunning (): boolean {
+    return false
+  }
+
+  fits (): boolean {
+    return this.hasCapacity
   }
 
   start ({ name, tickMs, payload }: Run): StartedRun {

@@ -1,6 +1,8 @@
 /** The state that the components of a leader's schedules share. */
+import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Offset } from '../../../base/domain/ids.ts'
 import type { ZoneTable } from '../../../base/timing/zones.ts'
+import { jobControlLevel } from '../../../base/versions.ts'
 import type { EntryWriter } from '../../../pending/entries.ts'
 import type { PendingStore } from '../../../pending/store.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -9,13 +11,15 @@ import type { DiskSpace } from '../disk-space.ts'
 import type { PendingReplica } from '../ports.ts'
 import type { PendingReads } from '../reads.ts'
 import type { TurnShare } from '../turn-share.ts'
-import type { Runs } from './runs.ts'
+import type { Rejection, Runs } from './runs.ts'
 
 /** Feeds the metrics and the log. */
 export interface ScheduleEvents {
   /** Reports committed ticks. */
   ticked(runs: number, droppedTicks: number): void
-  warn(name: string, problem: string): void
+  /** Reports those of the dropped ticks that were too late. */
+  missed(ticks: number): void
+  warn(schedule: { readonly name: string, readonly tube: string }, problem: string): void
 }
 
 export interface ScheduleParts {
@@ -27,6 +31,7 @@ export interface ScheduleParts {
   readonly zones: ZoneTable
   readonly events: ScheduleEvents
   readonly runs: Runs
+  readonly featureLevel: () => number
   readonly store: () => PendingStore
   /** The shared writer. Each component appends its entries before it returns, so the next one finds it empty. */
   readonly entries: EntryWriter
@@ -36,3 +41,12 @@ export interface ScheduleParts {
 
 /** The cost of computing a cron tick, in the unit of {@link TurnShare}. */
 export const cronTickWork = 4096
+
+/** Returns undefined if the cluster has the control of schedules. @param features  a subject in the plural */
+export function levelRejection ({ featureLevel }: ScheduleParts, features: string): Rejection | undefined {
+  if (featureLevel() >= jobControlLevel) return undefined
+  return [
+    ErrorCode.UNSUPPORTED_VERSION,
+    `${features} need feature level ${jobControlLevel}, and the cluster is at ${featureLevel()}: upgrade all brokers`
+  ]
+}

@@ -1,7 +1,6 @@
 /** The differences between the schedules of messages and those of jobs: the form of a run, and the rights. */
 import type { Operation } from '../../../base/domain/acl.ts'
 import type { Offset } from '../../../base/domain/ids.ts'
-import type { Timing } from '../../../base/timing/timing.ts'
 import { bodyHeadBytes, finishBody } from '../../../pending/body.ts'
 import type { EntryWriter } from '../../../pending/entries.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
@@ -14,7 +13,6 @@ export interface Run {
   /** The schedule's row. */
   readonly row: number
   readonly name: string
-  readonly timing: Timing
   readonly tickMs: number
   readonly payload: Uint8Array
 }
@@ -43,11 +41,23 @@ export interface Runs {
   check(request: SetSchedule): Rejection | undefined
   /** Returns the bytes that the schedule stores for its runs. They are not borrowed. */
   payloadOf(template: RunTemplate): Uint8Array
-  /** Adds a run to the batch in `entries`. Returns undefined if the tick is dropped. */
+  /** The reverse of {@link payloadOf}. */
+  templateOf(row: number, payload: Uint8Array): RunTemplate
+  /** Whether the schedule's last run is pending. */
+  isRunning(row: number): boolean
+  /** Whether the limits allow a run of this schedule, which may be a whole flow. */
+  fits(row: number, payload: Uint8Array): boolean
+  /** Says how many rows are only receipts, which must take no capacity from jobs. */
+  countReceipts?(count: number): void
+  /** Adds a run to the batch in `entries`. Returns undefined if its idempotency key is taken. */
   start(run: Run, entries: EntryWriter, dateMs: number): StartedRun | undefined
   /** Appends the entries atomically with the runs that were started, and returns the end offset. */
   append(entries: EntryWriter, dateMs: number, out: Outbox): Offset
 }
+
+/** Whether a schedule's columns cannot describe its jobs. */
+export const needsPacking = ({ keepFailedMs = 0, onChildFailure = 0, descendants = [] }: RunTemplate): boolean =>
+  keepFailedMs !== 0 || onChildFailure !== 0 || descendants.length > 0
 
 /** Writes the body of the next entry, and returns its size. */
 export function writeBody (entries: EntryWriter, payload: Uint8Array, createdMs: number): number {

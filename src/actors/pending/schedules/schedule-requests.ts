@@ -1,43 +1,67 @@
 /**
- * Sets, deletes and lists schedules.
+ * Serves the requests for schedules: it checks them and their rights, finds the schedule, and waits until that is free.
  *
  * ```
- *  request -> checked -> ReadIndex -> list            respond at once
- *                                  -> set, delete     wait for a tick in flight -> one entry -> applied: respond
+ *  request -> checked -> ReadIndex -> list                          respond at once
+ *                                  -> set, delete, pause, resume    ScheduleChanges
+ *                                  -> show, trigger                 body read -> respond, or ScheduleChanges
  * ```
  */
-import { Operation } from '../../../base/domain/acl.ts'
+import { nameIn, Operation } from '../../../base/domain/acl.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
-import { PendingStatus } from '../../../base/domain/pending-status.ts'
 import { normalCron } from '../../../base/timing/cron.ts'
+import { afterSet } from '../../../base/timing/progression.ts'
 import { Timetable } from '../../../base/timing/timetable.ts'
-import { ruleOf, scheduleNameProblem, schedulesMax, timingProblem } from '../../../base/timing/timing.ts'
+import { ambiguityText, scheduleNameProblem, timingProblem } from '../../../base/timing/timing.ts'
 import { bodyHeadBytes } from '../../../pending/body.ts'
-import type { JobColumns } from '../../../pending/entries.ts'
-import { RowState } from '../../../pending/rows.ts'
 import { ReadIndexQueue } from '../../../replica/read-index-queue.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type {
-  DeleteSchedule,
+  ControlSchedule,
   ListSchedules,
+  RunTemplate,
   ScheduleRequest,
   SchedulesFound,
-  SeenSchedule,
-  SetSchedule
+  SeenSchedule
 } from '../../partition/messages.ts'
-import { cronTickWork, type ScheduleParts } from './parts.ts'
-import { type Rejection, writeBody } from './runs.ts'
-import { positionOf, type Schedule, type ScheduleTable } from './schedule-table.ts'
+import { readBodies, type RowBodies } from '../row-bodies.ts'
+import { cronTickWork, levelRejection, type ScheduleParts } from './parts.ts'
+import type { Receipts } from './receipts.ts'
+import { needsPacking, type Rejection } from './runs.ts'
+import { type Call, type NamedRequest, ScheduleChanges } from './schedule-changes.ts'
+import { describeTicks, type Schedule, type ScheduleTable } from './schedule-table.ts'
+import type { ScheduleBodiesRead } from './ticks.ts'
 
 const openMax = 1000
 const openBytesMax = 32 << 20
 const pageMax = 200
+const readsMax = 4
 const noBytes = new Uint8Array(0)
 const notLeader: Rejection = [ErrorCode.NOT_LEADER_OR_FOLLOWER]
+const forgotten: Rejection = [ErrorCode.REQUEST_TIMED_OUT, 'an earlier attempt of this call may have taken effect']
+const apis = {
+  'set-schedule': 'scheduleSet',
+  'delete-schedule': 'scheduleDelete',
+  'control-schedule': 'scheduleControl'
+}
+const operations = {
+  'set-schedule': Operation.Write,
+  'delete-schedule': Operation.Delete,
+  show: Operation.Read,
+  pause: Operation.Alter,
+  resume: Operation.Alter,
+  trigger: Operation.Write
+}
+
+const operationOf = (request: NamedRequest): Operation =>
+  operations[request.kind === 'control-schedule' ? request.action : request.kind]
 
 export class ScheduleRequests {
   readonly #parts: ScheduleParts
   readonly #table: ScheduleTable
+  readonly #receipts: Receipts
+  readonly #changes: ScheduleChanges
+  readonly #reads = new Map<RowBodies, { readonly request: ControlSchedule, readonly schedule: Schedule }>()
   /** The requests without a response, each with the payload that it stores. */
   readonly #open = new Map<ScheduleRequest, Uint8Array>()
   #openBytes = 0
@@ -45,9 +69,11 @@ export class ScheduleRequests {
   /** The confirmed requests that wait for their schedule or for the next turn, oldest first. */
   #waiting: ScheduleRequest[] = []
 
-  constructor (parts: ScheduleParts, table: ScheduleTable) {
+  constructor (parts: ScheduleParts, table: ScheduleTable, receipts: Receipts) {
     this.#parts = parts
     this.#table = table
+    this.#receipts = receipts
+    this.#changes = new ScheduleChanges(parts, table, receipts)
     this.#unconfirmed = new ReadIndexQueue(parts.replica)
   }
 
@@ -74,13 +100,31 @@ export class ScheduleRequests {
     return true
   }
 
-  /** Serves the requests that are ready. Returns whether some wait for the next turn. */
-  advance (dateMs: number, out: Outbox): boolean {
+  /**
+   * Serves the requests that are ready. Returns whether some wait for the next turn.
+   * @param yields  whether to leave out the schedules whose due tick has its turn
+   */
+  advance (dateMs: number, out: Outbox, yields: boolean): boolean {
     const { store, share } = this.#parts
     while (this.#unconfirmed.hasReady(store().end)) this.#waiting.push(this.#unconfirmed.take())
     if (this.#waiting.length === 0) return false
-    this.#waiting = this.#waiting.filter(request => !this.#serve(request, dateMs, out))
+    this.#waiting = this.#waiting.filter(request => !this.#serve(request, dateMs, out, yields))
     return this.#waiting.length > 0 && share.isSpent
+  }
+
+  /** Returns false if the read is not one of a request. */
+  bodyRead (round: RowBodies, dateMs: number, out: Outbox): boolean {
+    const read = this.#reads.get(round)
+    if (read === undefined) return false
+    this.#reads.delete(round)
+    const { request, schedule } = read
+    const rejection = this.#useBody(this.#callOf(request, dateMs, out), schedule, round.bodies[0])
+    if (rejection !== undefined) this.#reject(request, rejection, out)
+    // A request that is still open has written an entry, which frees the schedule.
+    if (this.#open.has(request)) return true
+    this.#parts.busy.free(round.rows[0]!, out)
+    this.#table.release(schedule)
+    return true
   }
 
   /** Rejects all requests after the loss of leadership. Those already written may still take effect. */
@@ -92,148 +136,152 @@ export class ScheduleRequests {
     const { runs, zones } = this.#parts
     if (runs.access?.canDecide(request) === false) return notLeader
     if (this.#open.size >= openMax || this.#openBytes >= openBytesMax) return [ErrorCode.THROTTLING_QUOTA_EXCEEDED]
+    if (request.kind === 'control-schedule' && request.action !== 'show') {
+      return levelRejection(this.#parts, 'pauses and triggers of schedules')
+    }
     if (request.kind !== 'set-schedule') return undefined
-    const problem = scheduleNameProblem(request.name) ?? timingProblem(request.timing, zones)
-    return problem === undefined ? runs.check(request) : [ErrorCode.INVALID_REQUEST, problem]
+    const { name, timing, template } = request
+    const problem = scheduleNameProblem(name) ?? timingProblem(timing, zones)
+    if (problem !== undefined) return [ErrorCode.INVALID_REQUEST, problem]
+    return runs.check(request) ?? this.#flowDenial(request, template) ??
+      (needsPacking(template) ? levelRejection(this.#parts, 'schedules with flows or keepFailed') : undefined)
   }
 
   /** Returns false if the request has to wait. */
-  #serve (request: ScheduleRequest, dateMs: number, out: Outbox): boolean {
-    const { busy, replica, share } = this.#parts
+  #serve (request: ScheduleRequest, dateMs: number, out: Outbox, yields: boolean): boolean {
+    const { busy, share } = this.#parts
     if (request.kind === 'list-schedules') {
       if (share.isSpent) return false
-      this.#list(request, out)
+      this.#list(request, dateMs, out)
       return true
     }
-    const schedule = this.#table.find(request.name)
-    // The entry in flight may advance the schedule, and a new row that overwrote it would repeat that tick.
-    if (schedule !== undefined && (schedule.isHeld || busy.has(this.#table.rowOf(schedule)))) return false
-    if (!replica.canAppend) this.#reject(request, notLeader, out)
-    else if (request.kind === 'set-schedule') this.#set(request, schedule, dateMs, out)
-    else this.#delete(request, schedule, dateMs, out)
+    const earlier = request.retry ? this.#receipts.find(request.retry, dateMs) : 'new'
+    const [schedule, other] = this.#meant(request)
+    if (earlier === 'in-flight' || this.#reads.size === readsMax) return false
+    if (schedule !== undefined) {
+      // The entry in flight may advance the schedule, and a new row that overwrote it would repeat that tick.
+      if (schedule.isHeld || busy.has(this.#table.rowOf(schedule))) return false
+      if (yields && !schedule.hasTicked && schedule.rank <= dateMs) return false
+    }
+    const call = this.#callOf(request, dateMs, out)
+    if (typeof earlier === 'number') this.#repeat(call, schedule, earlier)
+    else {
+      const rejection = earlier === 'forgotten' ? forgotten : this.#start(call, schedule, other)
+      if (rejection !== undefined) this.#reject(request, rejection, out)
+    }
     return true
   }
 
-  #set (request: SetSchedule, existing: Schedule | undefined, dateMs: number, out: Outbox): void {
-    const { entries, zones, store } = this.#parts
-    const { name, timing, template: { tube, priority, ttrMs, jobKey, keepMs } } = request
-    const rejection = this.#setProblem(request, existing)
-    if (rejection !== undefined) return this.#reject(request, rejection, out)
-    const { rows } = store()
-    const row = existing === undefined ? -1 : this.#table.rowOf(existing)
-    const previous = existing && { timing: existing.timetable!.timing, position: positionOf(rows, row) }
-    const { dueMs, utcOffsetMs, sinceMs } = new Timetable(timing, zones).start(dateMs, previous)
-    const { lastRun, lastTickMs, droppedTicks } = (existing && rows.optional.of(row)) ?? {}
-    const history = { lastRun, lastTickMs, droppedTicks }
-    const columns: JobColumns = {
-      due: dueMs,
-      state: RowState.schedule,
-      priority,
-      attempts: 0,
-      token: 0,
-      idempotencyKey: '',
-      tube,
-      ttrMs,
-      optional: { name, rule: ruleOf(timing), utcOffsetMs, sinceMs, key: jobKey, keepMs, ...history }
+  #callOf<Request extends NamedRequest> (request: Request, dateMs: number, out: Outbox): Call<Request> {
+    return { request, dateMs, out, respond: (fields, out) => this.#respond(request, fields, out) }
+  }
+
+  /** Returns up to two schedules that the request may mean. Those of other teams do not make a name ambiguous. */
+  #meant (request: NamedRequest): Array<Schedule | undefined> {
+    const named = this.#table.named(request.name)
+    const { tube } = request.kind === 'set-schedule' ? request.template : request
+    if (tube !== '') return [named.get(tube)]
+    const own = named.values().filter(one =>
+      this.#shows(request, one) || this.#shows(request, one, operationOf(request))
+    )
+    const [first = named.values().next().value, second] = own
+    return [first, second]
+  }
+
+  #start (call: Call, schedule: Schedule | undefined, other: Schedule | undefined): Rejection | undefined {
+    const { request, out } = call
+    if (!this.#parts.replica.canAppend) return notLeader
+    if (request.kind === 'set-schedule') {
+      const namesake = schedule
+        ? undefined
+        : this.#table.named(request.name).values().find(one => this.#shows(request, one))
+      const respond: Call['respond'] = (fields, out) =>
+        call.respond({ ...fields, otherTube: namesake?.tube ?? '' }, out)
+      return this.#changes.set({ ...call, request, respond }, schedule, this.#open.get(request)!)
     }
-    if (existing !== undefined) this.#hold(existing)
-    const schedule = existing ?? this.#table.add(name)
-    // This type of entry creates or overwrites the row with a given id.
-    entries.relocated(schedule.id, columns, writeBody(entries, this.#open.get(request)!, dateMs))
-    this.#commit(request, schedule, () => this.#describe(schedule), dateMs, out)
-  }
-
-  #setProblem (request: SetSchedule, existing: Schedule | undefined): Rejection | undefined {
-    const { space } = this.#parts
-    // Programs set their schedules when they start, and must be able to start in order to process a backlog.
-    const isShort = existing === undefined ? space.isShort : space.isShortForClaims
-    if (isShort) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is too full to store a schedule']
-    if (existing !== undefined) {
-      return this.#tubeOf(existing) === request.template.tube ? undefined : this.#denial(request, existing)
+    if (schedule === undefined) return [ErrorCode.NONE]
+    if (other !== undefined) {
+      return [ErrorCode.INVALID_REQUEST, ambiguityText(request.name, [schedule.tube, other.tube].sort())]
     }
-    if (this.#table.count < schedulesMax) return undefined
-    return [
-      ErrorCode.POLICY_VIOLATION,
-      `a partition or job queue has at most ${schedulesMax} schedules: delete some, or use delays for single events`
-    ]
+    const denial = this.#denial(request, [schedule.tube], 'the tube of the schedule that has this name')
+    if (denial !== undefined) return denial
+    if (request.kind === 'delete-schedule') return this.#changes.delete(call, schedule)
+    const { action } = request
+    if (action === 'pause' || action === 'resume') return this.#changes.setPaused(call, schedule, action === 'pause')
+    const { store, replica, reads } = this.#parts
+    const round = { rows: [this.#table.rowOf(schedule)], bodies: [] }
+    const finished: ScheduleBodiesRead = { kind: 'schedule-bodies-read', round }
+    this.#changes.hold(schedule)
+    this.#reads.set(round, { request, schedule })
+    out.effect(readBodies(round, store(), replica, reads, finished))
+    return undefined
   }
 
-  #delete (request: DeleteSchedule, schedule: Schedule | undefined, dateMs: number, out: Outbox): void {
-    if (schedule === undefined || !this.#isInTube(schedule, request)) return this.#respond(request, {}, out)
-    const denial = this.#denial(request, schedule)
-    if (denial !== undefined) return this.#reject(request, denial, out)
-    const seen = this.#describe(schedule)
-    this.#hold(schedule)
-    this.#parts.entries.finish(schedule.id, PendingStatus.unknown, 0)
-    this.#commit(request, schedule, () => seen, dateMs, out)
+  #useBody (call: Call<ControlSchedule>, schedule: Schedule, body: Uint8Array | undefined): Rejection | undefined {
+    const { runs, replica } = this.#parts
+    const { request, dateMs, out } = call
+    if (body === undefined) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the body of the schedule cannot be read']
+    const payload = body.subarray(bodyHeadBytes)
+    const template = runs.templateOf(this.#table.rowOf(schedule), payload)
+    const rejection = replica.canAppend ? this.#flowDenial(request, template) : notLeader
+    if (rejection !== undefined) return rejection
+    if (request.action === 'trigger') return this.#changes.trigger(call, schedule, payload)
+    call.respond({ schedules: [this.#table.describe(schedule, dateMs)], template }, out)
+    return undefined
   }
 
-  #hold (schedule: Schedule): void {
-    this.#table.hold(schedule)
-    this.#parts.busy.add(this.#table.rowOf(schedule))
-  }
-
-  #commit (request: ScheduleRequest, schedule: Schedule, seen: () => SeenSchedule, dateMs: number, out: Outbox): void {
-    const { runs, entries, whenApplied } = this.#parts
-    whenApplied(runs.append(entries, dateMs, out), out => {
-      this.#table.release(schedule)
-      this.#respond(request, { schedules: [seen()] }, out)
-    })
-  }
-
-  #list (request: ListSchedules, out: Outbox): void {
-    const { runs: { access }, share } = this.#parts
+  /** Responds to a call that has taken effect before. One that has set a schedule gets it even if it is gone. */
+  #repeat ({ request, dateMs, out, respond }: Call, schedule: Schedule | undefined, run: number): void {
     const schedules: SeenSchedule[] = []
-    for (const name of this.#table.sortedNames) {
-      if (name <= request.after) continue
-      const schedule = this.#table.find(name)!
+    if (schedule !== undefined && this.#shows(request, schedule, operationOf(request))) {
+      schedules.push(this.#table.describe(schedule, dateMs))
+    } else if (request.kind === 'set-schedule') {
+      const table = new Timetable(request.timing, this.#parts.zones)
+      const ticks = describeTicks(table, afterSet(table, dateMs, undefined), dateMs)
+      schedules.push({
+        name: request.name,
+        tube: request.template.tube,
+        bytes: this.#open.get(request)!.length,
+        ...ticks
+      })
+    }
+    respond({ schedules, run, isRepeated: true }, out)
+  }
+
+  #list (request: ListSchedules, dateMs: number, out: Outbox): void {
+    const { after, afterTube = null } = request
+    const schedules: SeenSchedule[] = []
+    for (const schedule of this.#table.sorted) {
+      const { name, tube } = schedule
+      if (name < after || (name === after && tube <= (afterTube ?? tube))) continue
       // A new schedule is listed once it is committed.
-      if (schedule.timetable === undefined || !this.#isInTube(schedule, request)) continue
-      if (access?.shows(request, Operation.Read, this.#tubeOf(schedule)) === false) continue
-      if (schedules.length === pageMax) return this.#respond(request, { schedules, hasMore: true }, out)
-      share.spend(2 * cronTickWork, true)
-      schedules.push(this.#describe(schedule))
+      if (schedule.timetable === undefined || tube !== (request.tube || tube) || !this.#shows(request, schedule)) {
+        continue
+      }
+      if (schedules.length >= pageMax && (afterTube !== null || name !== schedules.at(-1)!.name)) {
+        return this.#respond(request, { schedules, hasMore: true }, out)
+      }
+      this.#parts.share.spend(2 * cronTickWork, true)
+      schedules.push(this.#table.describe(schedule, dateMs))
     }
     this.#respond(request, { schedules }, out)
   }
 
-  #describe (schedule: Schedule): SeenSchedule {
-    const { rows } = this.#parts.store()
-    const row = this.#table.rowOf(schedule)
-    const timetable = schedule.timetable!
-    const { lastRun = 0, lastTickMs, droppedTicks = 0 } = rows.optional.of(row)!
-    const first = positionOf(rows, row)
-    const second = timetable.next(first)
-    const ticks = [first, second, timetable.next(second)]
-    return {
-      name: schedule.name,
-      tube: this.#tubeOf(schedule),
-      timing: timetable.timing,
-      nextTicks: ticks.map(({ dueMs, utcOffsetMs }) => ({ atMs: dueMs, utcOffsetMs })),
-      lastTick: { atMs: lastTickMs ?? -1, utcOffsetMs: timetable.utcOffsetAt(lastTickMs ?? first.dueMs, first) },
-      lastRun: lastTickMs === undefined ? -1 : lastRun,
-      droppedTicks,
-      bytes: rows.bodyBytes(row) - bodyHeadBytes
-    }
+  #shows (request: ScheduleRequest, { tube }: Schedule, operation: Operation = Operation.Read): boolean {
+    return this.#parts.runs.access?.shows(request, operation, tube) !== false
   }
 
-  #tubeOf (schedule: Schedule): string {
-    return this.#parts.store().rows.jobs?.tube(this.#table.rowOf(schedule)) ?? ''
+  #flowDenial (request: NamedRequest, { descendants = [] }: RunTemplate): Rejection | undefined {
+    return this.#denial(request, [...new Set(descendants.map(({ tube }) => tube))], "each tube of the schedule's flow")
   }
 
-  #isInTube (schedule: Schedule, { tube }: DeleteSchedule | ListSchedules): boolean {
-    return tube === '' || tube === this.#tubeOf(schedule)
-  }
-
-  /** Taking a schedule away from its tube needs Delete on that tube, which the denial does not name. */
-  #denial (request: SetSchedule | DeleteSchedule, schedule: Schedule): Rejection | undefined {
-    const api = request.kind === 'set-schedule' ? 'scheduleSet' : 'scheduleDelete'
-    if (this.#parts.runs.access?.allows(request, api, Operation.Delete, this.#tubeOf(schedule)) !== false) {
-      return undefined
-    }
+  /** The denial names no tube, because the client need not know it. */
+  #denial (request: NamedRequest, tubes: readonly string[], which: string): Rejection | undefined {
+    const [{ access }, operation] = [this.#parts.runs, operationOf(request)]
+    if (tubes.every(tube => access?.allows(request, apis[request.kind], operation, tube) !== false)) return undefined
     return [
       ErrorCode.TOPIC_AUTHORIZATION_FAILED,
-      'denied: an ACL must allow Delete on the tube of the schedule that has this name'
+      `denied: an ACL must allow ${nameIn(Operation, operation)} on ${which}`
     ]
   }
 

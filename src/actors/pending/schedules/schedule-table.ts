@@ -1,28 +1,45 @@
 /**
- * The leader's index of the rows that are schedules, by name and by next tick. The rows hold all state. The index
- * refers to them by id, so the store may renumber them.
+ * The leader's index of the rows that are schedules, by name and tube, and by next tick. The rows hold all state.
+ * The index refers to them by id, so the store may renumber them.
  *
  * A schedule is *held* while the leader works on it, and is then not in the heap. Only the leader writes these rows, so
  * reading a row again at each release keeps the index current.
  */
 import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
+import { clockProblem, type Progression, upcoming } from '../../../base/timing/progression.ts'
 import { isAhead, type Position, Timetable } from '../../../base/timing/timetable.ts'
 import { timingOfRule } from '../../../base/timing/timing.ts'
+import { jobControlLevel } from '../../../base/versions.ts'
+import { bodyHeadBytes } from '../../../pending/body.ts'
+import { Changed } from '../../../pending/entries.ts'
+import type { NumberColumn, OptionalColumns } from '../../../pending/optional-columns.ts'
 import { type Rows, RowState } from '../../../pending/rows.ts'
+import type { SeenSchedule } from '../../partition/messages.ts'
 import type { ScheduleParts } from './parts.ts'
 
 /** The ids of schedules are above all offsets and job ids, and above the ids of pauses and limits. */
 const firstId = 2 ** 52 + 2 ** 51
+const warningPauseMs = 600_000
+const noSchedules: ReadonlyMap<string, Schedule> = new Map()
+
+type Trouble = 'clock' | 'missed' | 'overlap' | 'capacity'
 
 export interface Schedule extends HeapItem {
   readonly name: string
+  /** Empty for a schedule of messages. */
+  readonly tube: string
   /** The rule that `timetable` was made from. Both are absent until the schedule has a row. */
   rule?: string
   timetable?: Timetable
   isHeld: boolean
+  /** Whether a tick has held it last, rather than a request. */
+  hasTicked: boolean
+  /** Its backlog, while the cluster's feature level does not let the row store that. */
+  unstored?: Pick<Progression, 'backlogMs' | 'freshMs'> | undefined
+  warnedMs?: Partial<Record<Trouble, number>>
 }
 
-export const positionOf = (rows: Rows, row: number): Position => ({
+const positionOf = (rows: Rows, row: number): Position => ({
   dueMs: rows.due(row),
   utcOffsetMs: rows.optional.number(row, 'utcOffsetMs'),
   sinceMs: rows.optional.number(row, 'sinceMs')
@@ -30,9 +47,10 @@ export const positionOf = (rows: Rows, row: number): Position => ({
 
 export class ScheduleTable {
   readonly #parts: ScheduleParts
-  readonly #byName = new Map<string, Schedule>()
+  readonly #byName = new Map<string, Map<string, Schedule>>()
   readonly #byDue = new Heap<Schedule>()
-  #sortedNames: string[] | undefined
+  #sorted: Schedule[] | undefined
+  #count = 0
   #nextId = firstId
 
   constructor (parts: ScheduleParts) {
@@ -40,27 +58,42 @@ export class ScheduleTable {
   }
 
   get count (): number {
-    return this.#byName.size
+    return this.#count
+  }
+  get hasControl (): boolean {
+    return this.#parts.featureLevel() >= jobControlLevel
   }
   /** The schedule that is due first, among those that are not held. Its `rank` is the due time. */
   get first (): Schedule | undefined {
     return this.#byDue.first
   }
-  get sortedNames (): readonly string[] {
-    this.#sortedNames ??= [...this.#byName.keys()].sort()
-    return this.#sortedNames
+  /** By name, and then by tube. */
+  get sorted (): readonly Schedule[] {
+    this.#sorted ??= [...this.#byName.values()].flatMap(byTube => [...byTube.values()])
+      .sort((a, b) => (a.name === b.name ? a.tube < b.tube : a.name < b.name) ? -1 : 1)
+    return this.#sorted
   }
 
-  /** Finds the schedules that earlier leaders have stored. */
-  load (): void {
+  /** Finds the schedules that earlier leaders have stored. Returns the rows of their receipts. */
+  load (): number[] {
     const { rows } = this.#parts.store()
-    for (let row = 0; row < rows.end && this.count < rows.countIn(RowState.schedule); row++) {
-      if (rows.state(row) === RowState.schedule) this.release(this.add(rows.optional.text(row, 'name'), rows.id(row)))
+    const receipts: number[] = []
+    for (let row = 0; row < rows.end && this.count + receipts.length < rows.countIn(RowState.schedule); row++) {
+      if (rows.state(row) !== RowState.schedule) continue
+      this.#nextId = Math.max(this.#nextId, rows.id(row) + 1)
+      if (rows.optional.text(row, 'rule') === '') receipts.push(row)
+      else this.release(this.add(rows.optional.text(row, 'name'), rows.jobs?.tube(row) ?? '', rows.id(row)))
     }
+    return receipts
   }
 
-  find (name: string): Schedule | undefined {
-    return this.#byName.get(name)
+  takeId (): number {
+    return this.#nextId++
+  }
+
+  /** Returns the schedules with a name, by tube. */
+  named (name: string): ReadonlyMap<string, Schedule> {
+    return this.#byName.get(name) ?? noSchedules
   }
   /** Returns -1 until a new schedule is committed, and after it was deleted. */
   rowOf ({ id }: Schedule): number {
@@ -68,11 +101,11 @@ export class ScheduleTable {
   }
 
   /** Adds a schedule that is held. */
-  add (name: string, id = this.#nextId): Schedule {
-    const schedule = { id, name, rank: 0, place: 0, isHeld: true }
-    this.#nextId = Math.max(this.#nextId, id + 1)
-    this.#byName.set(name, schedule)
-    this.#sortedNames = undefined
+  add (name: string, tube: string, id = this.takeId()): Schedule {
+    const schedule = { id, name, tube, rank: 0, place: 0, isHeld: true, hasTicked: false }
+    this.#byName.set(name, (this.#byName.get(name) ?? new Map<string, Schedule>()).set(tube, schedule))
+    this.#count++
+    this.#sorted = undefined
     return schedule
   }
 
@@ -86,20 +119,77 @@ export class ScheduleTable {
     const { rows } = this.#parts.store()
     const row = this.rowOf(schedule)
     if (row === -1) {
-      this.#byName.delete(schedule.name)
-      this.#sortedNames = undefined
+      const byTube = this.#byName.get(schedule.name)!
+      byTube.delete(schedule.tube)
+      if (byTube.size === 0) this.#byName.delete(schedule.name)
+      this.#count--
+      this.#sorted = undefined
       return
     }
     const rule = rows.optional.text(row, 'rule')
     if (rule !== schedule.rule) this.#follow(schedule, rule)
-    this.#queue(schedule, Math.max(rows.due(row), notBeforeMs))
+    this.#queue(schedule, rows.optional.number(row, 'isPaused') === 1 ? Infinity : Math.max(rows.due(row), notBeforeMs))
   }
 
-  /** Makes the schedules due whose next tick was computed by a clock that was far ahead. */
+  progressionOf (schedule: Schedule): Progression {
+    const [{ rows }, row] = [this.#parts.store(), this.rowOf(schedule)]
+    const { lastRun = 0, lastTickMs = 0, droppedTicks = 0, isPaused, backlogMs = 0, freshMs = 0 } = rows.optional.of(
+      row
+    )!
+    const backlog = schedule.unstored ?? { backlogMs, freshMs }
+    return { position: positionOf(rows, row), lastRun, lastTickMs, droppedTicks, isPaused: isPaused === 1, ...backlog }
+  }
+
+  /** Returns the columns of the schedule's next entry that differ from `before`, and keeps what cannot be stored. */
+  columnsOf (schedule: Schedule, after: Progression, before: OptionalColumns = {}): OptionalColumns {
+    const { position: { utcOffsetMs, sinceMs }, isPaused, backlogMs, freshMs, ...history } = after
+    schedule.unstored = this.hasControl ? undefined : { backlogMs, freshMs }
+    const columns = {
+      utcOffsetMs,
+      sinceMs,
+      ...history,
+      isPaused: Number(isPaused),
+      ...this.hasControl && { backlogMs, freshMs }
+    }
+    return Object.fromEntries(
+      Object.entries(columns).filter(([name, value]) => value !== (before[name as NumberColumn] ?? 0))
+    )
+  }
+
+  /** Adds the change of a held schedule to the batch in `entries`. Returns how many ticks it drops. */
+  change (schedule: Schedule, after: Progression): number {
+    const { store, entries } = this.#parts
+    const before = store().rows.optional.of(this.rowOf(schedule))!
+    entries.change(schedule.id, Changed.due, {
+      due: after.position.dueMs,
+      optional: this.columnsOf(schedule, after, before)
+    })
+    return after.droppedTicks - (before.droppedTicks ?? 0)
+  }
+
+  describe (schedule: Schedule, dateMs: number): SeenSchedule {
+    const { name, tube, timetable } = schedule
+    const bytes = this.#parts.store().rows.bodyBytes(this.rowOf(schedule)) - bodyHeadBytes
+    return { name, tube, bytes, ...describeTicks(timetable!, this.progressionOf(schedule), dateMs) }
+  }
+
+  /** Logs a lasting problem of a schedule once in a while. */
+  warn (schedule: Schedule, trouble: Trouble, problem: string, dateMs: number): void {
+    const warnedMs = schedule.warnedMs ??= {}
+    if (Math.abs(dateMs - (warnedMs[trouble] ?? Infinity)) < warningPauseMs) return
+    warnedMs[trouble] = dateMs
+    this.#parts.events.warn(schedule, problem)
+  }
+
+  /** Warns of the schedules that are ahead of the clock, and makes those due that are far ahead. */
   checkClock (dateMs: number): void {
     const { rows } = this.#parts.store()
-    for (const schedule of this.#byName.values()) {
-      if (schedule.isHeld || !isAhead(positionOf(rows, this.rowOf(schedule)), dateMs)) continue
+    for (const schedule of this.sorted) {
+      if (schedule.isHeld || schedule.rank === Infinity) continue
+      const position = positionOf(rows, this.rowOf(schedule))
+      const problem = clockProblem(position, dateMs)
+      if (problem !== undefined) this.warn(schedule, 'clock', `${problem}: check the brokers' clocks`, dateMs)
+      if (!isAhead(position, dateMs)) continue
       this.hold(schedule)
       this.#queue(schedule, dateMs)
     }
@@ -117,8 +207,26 @@ export class ScheduleTable {
     schedule.rule = rule
     if (!lacksZone) return
     events.warn(
-      schedule.name,
+      schedule,
       `this broker does not know the time zone ${timing.timeZone}, and keeps the last UTC offset; update Node.js`
     )
+  }
+}
+
+export function describeTicks (
+  table: Timetable,
+  progression: Progression,
+  dateMs: number
+): Omit<SeenSchedule, 'name' | 'tube' | 'bytes'> {
+  const { lastRun, lastTickMs, droppedTicks, isPaused } = progression
+  const first = upcoming(table, progression, dateMs)
+  const second = table.next(first)
+  return {
+    timing: table.timing,
+    nextTicks: [first, second, table.next(second)].map(({ dueMs, utcOffsetMs }) => ({ atMs: dueMs, utcOffsetMs })),
+    lastTick: { atMs: lastTickMs || -1, utcOffsetMs: table.utcOffsetAt(lastTickMs || first.dueMs, first) },
+    lastRun: lastTickMs === 0 ? -1 : lastRun,
+    droppedTicks,
+    isPaused
   }
 }

@@ -11,12 +11,14 @@
  */
 import type { Message } from '../../../base/effect.ts'
 import type { Offset } from '../../../base/domain/ids.ts'
+import { skewMsMax } from '../../../base/timing/timetable.ts'
 import { systemZones, type ZoneTable } from '../../../base/timing/zones.ts'
 import { EntryWriter } from '../../../pending/entries.ts'
 import type { Outbox, TimerId } from '../../../runtime/actor.ts'
 import type { ScheduleRequest } from '../../partition/messages.ts'
 import { MessageRuns, type MessageRunsOptions } from './message-runs.ts'
 import type { ScheduleParts } from './parts.ts'
+import { Receipts } from './receipts.ts'
 import type { Runs } from './runs.ts'
 import { ScheduleRequests } from './schedule-requests.ts'
 import { ScheduleTable } from './schedule-table.ts'
@@ -46,11 +48,13 @@ export interface ScheduleStatus {
 export class Schedules {
   readonly #parts: ScheduleParts
   readonly #table: ScheduleTable
+  readonly #receipts: Receipts
   readonly #requests: ScheduleRequests
   readonly #ticks: Ticks
   readonly #inFlight: Array<{ readonly end: Offset, readonly applied: (out: Outbox) => void }> = []
   /** The monotonic time of the next check of the clock; undefined until the table is loaded. */
   #checkAt: number | undefined
+  #lastDateMs = 0
   #timer: { readonly id: TimerId, readonly at: number } | undefined
 
   constructor (options: SchedulesOptions) {
@@ -64,12 +68,13 @@ export class Schedules {
       whenApplied: (end, applied) => this.#inFlight.push({ end, applied })
     }
     this.#table = new ScheduleTable(parts)
-    this.#requests = new ScheduleRequests(parts, this.#table)
+    this.#receipts = new Receipts(parts)
+    this.#requests = new ScheduleRequests(parts, this.#table, this.#receipts)
     this.#ticks = new Ticks(parts, this.#table)
   }
 
   get isUnused (): boolean {
-    return this.#table.count + this.#requests.count === 0
+    return this.#table.count + this.#requests.count + this.#receipts.count + this.#inFlight.length === 0
   }
   /** See {@link Ticks.isBehind}. */
   get isBehind (): boolean {
@@ -86,28 +91,33 @@ export class Schedules {
 
   /** Handles an event. The caller then calls {@link advance}. */
   received (event: ScheduleEvent, dateMs: number, out: Outbox): void {
-    if (event.kind === 'schedule-bodies-read') this.#ticks.bodiesRead(event, dateMs, out)
-    else this.#timer = undefined
+    if (event.kind === 'schedules-time') this.#timer = undefined
+    else if (!this.#requests.bodyRead(event.round, dateMs, out)) this.#ticks.bodiesRead(event, dateMs, out)
   }
 
   /** Continues all work that has become possible. The store must have applied the entries of earlier leaders. */
   advance (dateMs: number, now: number, out: Outbox): void {
-    if (this.#checkAt === undefined) this.#table.load()
+    if (this.#checkAt === undefined) this.#receipts.load(this.#table.load())
     const { end } = this.#parts.store()
     while (this.#inFlight.length > 0 && this.#inFlight[0]!.end <= end) this.#inFlight.shift()!.applied(out)
-    if (now >= (this.#checkAt ?? now)) {
+    if (now >= (this.#checkAt ?? now) || dateMs < this.#lastDateMs - skewMsMax) {
       this.#checkAt = now + clockCheckMs
       this.#table.checkClock(dateMs)
+      this.#receipts.expire(dateMs, out)
       this.#parts.entries.shrink()
     }
-    // Requests go first, or a schedule that is catching up would never be free for them.
-    const hasRequests = this.#requests.advance(dateMs, out)
+    this.#lastDateMs = dateMs
+    // Ticks and requests take turns at a schedule that is due, or either could keep it from the other for ever.
+    this.#requests.advance(dateMs, out, true)
     const waitMs = this.#ticks.advance(dateMs, out)
+    const hasRequests = this.#requests.advance(dateMs, out, false)
+    this.#parts.runs.countReceipts?.(this.#receipts.count)
     if (!this.isUnused) this.#wake(hasRequests ? 0 : Math.min(waitMs, sleepMsMax), now, out)
   }
 
   stop (out: Outbox): void {
     this.#requests.stop(out)
+    this.#parts.runs.countReceipts?.(0)
     this.close()
     if (this.#timer !== undefined) out.cancel(this.#timer.id)
   }

@@ -9,25 +9,27 @@
  */
 import type { Message } from '../../../base/effect.ts'
 import type { Offset } from '../../../base/domain/ids.ts'
-import { isAhead, isDue, type Step } from '../../../base/timing/timetable.ts'
+import { afterRun, missedProblem, type Plan, planStep } from '../../../base/timing/progression.ts'
 import { bodyHeadBytes } from '../../../pending/body.ts'
-import { Changed } from '../../../pending/entries.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { readBodies, type RowBodies } from '../row-bodies.ts'
 import { WriteWindow } from '../write-window.ts'
 import { cronTickWork, type ScheduleParts } from './parts.ts'
-import type { StartedRun } from './runs.ts'
-import { positionOf, type Schedule, type ScheduleTable } from './schedule-table.ts'
+import type { Schedule, ScheduleTable } from './schedule-table.ts'
 
 /** The retry interval while too many written bytes are not durable yet. */
 const windowMs = 5
 /** The retry interval while the disk or the queue is full or ticks are paused, and after a body could not be read. */
 const retryMs = 1000
+/** How many of the schedules that wait for their last run are looked at in each call. The others are retried. */
+const turnChecksMax = 4
+/** Counting missed ticks costs about as much as computing this many, however long the outage was. */
+const countingTicksMax = 32
 
 interface Picked {
   readonly schedule: Schedule
   readonly row: number
-  readonly step: Step
+  readonly plan: Plan
 }
 
 interface Round extends RowBodies {
@@ -37,7 +39,7 @@ interface Round extends RowBodies {
 
 export interface ScheduleBodiesRead extends Message {
   readonly kind: 'schedule-bodies-read'
-  readonly round: Round
+  readonly round: RowBodies
 }
 
 export class Ticks {
@@ -46,6 +48,8 @@ export class Ticks {
   readonly #parts: ScheduleParts
   readonly #table: ScheduleTable
   readonly #window: WriteWindow
+  /** The schedules whose next tick waits for their last run. */
+  readonly #awaitingTurn = new Set<Schedule>()
   #reading: Round | undefined
   #isPaused = false
 
@@ -60,6 +64,7 @@ export class Ticks {
     const { replica, share, space, runs } = this.#parts
     this.#window.advance()
     this.isBehind = false
+    if (this.#awaitingTurn.size > 0) this.#checkTurns()
     while (this.#reading === undefined) {
       const waitMs = (this.#table.first?.rank ?? Infinity) - dateMs
       if (waitMs > 0) return waitMs
@@ -71,27 +76,26 @@ export class Ticks {
     return Infinity
   }
 
-  bodiesRead ({ round }: ScheduleBodiesRead, dateMs: number, out: Outbox): void {
-    if (round !== this.#reading) return
+  bodiesRead (event: ScheduleBodiesRead, dateMs: number, out: Outbox): void {
+    const round = this.#reading
+    if (round !== event.round) return
     this.#reading = undefined
-    const { replica, runs, entries, events, store, whenApplied } = this.#parts
-    const written: Array<{ schedule: Schedule, run: StartedRun | undefined, droppedTicks: number }> = []
+    const { replica, runs, entries, store, whenApplied } = this.#parts
+    const written: Array<() => void> = []
     let unreadSegment: number | undefined
     for (const [index, picked] of round.picked.entries()) {
-      const body = round.bodies[index]
-      if (body === undefined) unreadSegment = store().rows.segment(picked.row)
-      if (body !== undefined && replica.canAppend && runs.hasCapacity) written.push(this.#write(picked, body, dateMs))
-      else this.#putBack(picked, body === undefined ? dateMs + retryMs : 0, out)
+      const payload = round.bodies[index]?.subarray(bodyHeadBytes)
+      if (payload === undefined) {
+        unreadSegment = store().rows.segment(picked.row)
+        this.#putBack(picked, dateMs + retryMs, out)
+      } else if (!replica.canAppend || !runs.hasCapacity) this.#putBack(picked, 0, out)
+      else if (runs.fits(picked.row, payload)) written.push(this.#write(picked, payload, dateMs))
+      else {
+        this.#table.warn(picked.schedule, 'capacity', 'its flow waits until the job queue has capacity for it', dateMs)
+        this.#putBack(picked, dateMs + retryMs, out)
+      }
     }
-    if (written.length > 0) {
-      whenApplied(runs.append(entries, dateMs, out), () => {
-        for (const { schedule, run, droppedTicks } of written) {
-          this.#table.release(schedule)
-          run?.applied?.()
-          events.ticked(run === undefined ? 0 : 1, droppedTicks)
-        }
-      })
-    }
+    if (written.length > 0) whenApplied(runs.append(entries, dateMs, out), () => written.forEach(applied => applied()))
     this.#window.appended(round.bytes)
     if (unreadSegment !== undefined && replica.canAppend) replica.cannotRead(unreadSegment as Offset, out)
   }
@@ -103,33 +107,52 @@ export class Ticks {
   /** Returns whether the due ticks are paused, and warns when that begins. */
   #checkPaused (): boolean {
     const { runs: { pauseReason }, events } = this.#parts
-    if (pauseReason !== undefined && !this.#isPaused) events.warn(this.#table.first!.name, pauseReason)
+    if (pauseReason !== undefined && !this.#isPaused) events.warn(this.#table.first!, pauseReason)
     this.#isPaused = pauseReason !== undefined
     return this.#isPaused
   }
 
+  /** Makes schedules due again whose last run has ended. */
+  #checkTurns (): void {
+    const table = this.#table
+    for (let left = Math.min(turnChecksMax, this.#awaitingTurn.size); left > 0; left--) {
+      const schedule = this.#awaitingTurn.values().next().value!
+      this.#awaitingTurn.delete(schedule)
+      if (schedule.isHeld) continue
+      if (this.#parts.runs.isRunning(table.rowOf(schedule))) this.#awaitingTurn.add(schedule)
+      else {
+        table.hold(schedule)
+        table.release(schedule)
+      }
+    }
+  }
+
   #pick (dateMs: number): Picked[] {
-    const { busy, share, events } = this.#parts
+    const { busy, share, runs } = this.#parts
     const { rows } = this.#parts.store()
     const table = this.#table
     const picked: Picked[] = []
     while (table.first !== undefined && table.first.rank <= dateMs && !share.isSpent) {
       const schedule = table.first
       const row = table.rowOf(schedule)
-      const position = positionOf(rows, row)
       table.hold(schedule)
       // Its body is being relocated.
-      if (busy.has(row)) busy.wait(row, () => table.release(schedule))
-      else if (!isDue(position, dateMs)) table.release(schedule)
-      else {
-        if (isAhead(position, dateMs)) events.warn(schedule.name, clockProblem(position.sinceMs))
-        const timetable = schedule.timetable!
-        const step = timetable.step(position, dateMs)
-        const work = timetable.timing.cron === '' ? 0 : cronTickWork * (1 + step.droppedTicks)
-        share.spend(rows.bodyBytes(row) + work, false)
-        busy.add(row)
-        picked.push({ schedule, row, step })
+      if (busy.has(row)) {
+        busy.wait(row, () => table.release(schedule))
+        continue
       }
+      const [timetable, before] = [schedule.timetable!, table.progressionOf(schedule)]
+      const plan = planStep(timetable, before, dateMs, runs.isRunning(row))
+      if (plan === undefined) {
+        table.release(schedule, Math.max(dateMs + 1, Math.min(dateMs + retryMs, before.freshMs)))
+        this.#awaitingTurn.add(schedule)
+        continue
+      }
+      const work = timetable.timing.cron === '' ? 0 : cronTickWork * Math.min(1 + plan.missedTicks, countingTicksMax)
+      share.spend(rows.bodyBytes(row) + work, false)
+      busy.add(row)
+      schedule.hasTicked = true
+      picked.push({ schedule, row, plan })
     }
     return picked
   }
@@ -147,29 +170,23 @@ export class Ticks {
     out.effect(read)
   }
 
-  #write (
-    { schedule, row, step }: Picked,
-    body: Uint8Array,
-    dateMs: number
-  ): { schedule: Schedule, run: StartedRun | undefined, droppedTicks: number } {
-    const { runs, entries, store } = this.#parts
-    const { tickMs, next: { dueMs, utcOffsetMs, sinceMs } } = step
-    const { name, timetable } = schedule
-    const payload = body.subarray(bodyHeadBytes)
+  /** Returns the function to call once the step is applied. */
+  #write ({ schedule, row, plan }: Picked, payload: Uint8Array, dateMs: number): () => void {
+    const { runs, entries, events } = this.#parts
+    const [table, { tickMs, missedTicks }] = [this.#table, plan]
     const run = tickMs === undefined
       ? undefined
-      : runs.start({ row, name, timing: timetable!.timing, tickMs, payload }, entries, dateMs)
-    const droppedTicks = step.droppedTicks + (tickMs !== undefined && run === undefined ? 1 : 0)
-    entries.change(schedule.id, Changed.due, {
-      due: dueMs,
-      optional: {
-        utcOffsetMs,
-        sinceMs,
-        ...run && { lastRun: run.id, lastTickMs: tickMs },
-        ...droppedTicks > 0 && { droppedTicks: store().rows.optional.number(row, 'droppedTicks') + droppedTicks }
-      }
-    })
-    return { schedule, run, droppedTicks }
+      : runs.start({ row, name: schedule.name, tickMs, payload }, entries, dateMs)
+    const droppedTicks = table.change(schedule, afterRun(plan, run?.id))
+    return () => {
+      table.release(schedule)
+      run?.applied?.()
+      events.ticked(run === undefined ? 0 : 1, droppedTicks)
+      if (missedTicks > 0) {
+        events.missed(missedTicks)
+        table.warn(schedule, 'missed', missedProblem(missedTicks), dateMs)
+      } else if (droppedTicks > 0) table.warn(schedule, 'overlap', 'a tick fell due while a run was unfinished', dateMs)
+    }
   }
 
   #putBack ({ schedule, row }: Picked, notBeforeMs: number, out: Outbox): void {
@@ -177,7 +194,3 @@ export class Ticks {
     this.#table.release(schedule, notBeforeMs)
   }
 }
-
-const clockProblem = (sinceMs: number): string =>
-  `its next tick was computed at ${new Date(sinceMs).toISOString()}, which is in the future; ` +
-  "it starts again from now, so ticks may repeat: check the brokers' clocks"

@@ -5,9 +5,11 @@ import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Timing } from '../../../base/timing/timing.ts'
 import { schedulesLevelProblem } from '../../../base/versions.ts'
 import type { RequestOf } from '../../../protocol/api.ts'
+import type { scheduleControl } from '../../../protocol/apis/schedule-control.ts'
 import type { scheduleDelete } from '../../../protocol/apis/schedule-delete.ts'
 import type { scheduleList } from '../../../protocol/apis/schedule-list.ts'
 import type { scheduleSet } from '../../../protocol/apis/schedule-set.ts'
+import { scheduleActions } from '../../../protocol/schedules.ts'
 import type { RequestBody } from '../../../runtime/actor.ts'
 import { noPartition, openPartition } from '../../gateway/metadata-cache.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -17,26 +19,44 @@ import { askLeader, callerOf, deadlineMs, reject } from './job-leader.ts'
 
 export function handleScheduleSet (
   exchange: Exchange,
-  { topic, partition, name, timing, ...template }: RequestOf<typeof scheduleSet>,
+  { topic, partition, name, timing, retry, ...template }: RequestOf<typeof scheduleSet>,
   context: RequestContext
 ): boolean {
-  return ask(exchange, context, topic, partition, { kind: 'set-schedule', name, timing: timing as Timing, template })
+  return ask(exchange, context, topic, partition, {
+    kind: 'set-schedule',
+    name,
+    timing: timing as Timing,
+    template,
+    retry
+  })
 }
 
 export function handleScheduleDelete (
   exchange: Exchange,
-  { topic, partition, name, tube }: RequestOf<typeof scheduleDelete>,
+  { topic, partition, name, tube, retry }: RequestOf<typeof scheduleDelete>,
   context: RequestContext
 ): boolean {
-  return ask(exchange, context, topic, partition, { kind: 'delete-schedule', name, tube })
+  return ask(exchange, context, topic, partition, { kind: 'delete-schedule', name, tube, retry })
 }
 
 export function handleScheduleList (
   exchange: Exchange,
-  { topic, partition, after, tube }: RequestOf<typeof scheduleList>,
+  { topic, partition, after, afterTube, tube }: RequestOf<typeof scheduleList>,
   context: RequestContext
 ): boolean {
-  return ask(exchange, context, topic, partition, { kind: 'list-schedules', after, tube })
+  return ask(exchange, context, topic, partition, { kind: 'list-schedules', after, afterTube, tube })
+}
+
+export function handleScheduleControl (
+  exchange: Exchange,
+  { topic, partition, ...request }: RequestOf<typeof scheduleControl>,
+  context: RequestContext
+): boolean {
+  const action = scheduleActions.find(action => action === request.action)
+  if (action !== undefined) {
+    return ask(exchange, context, topic, partition, { kind: 'control-schedule', ...request, action })
+  }
+  return reject(exchange, ErrorCode.INVALID_REQUEST, `the action must be one of ${scheduleActions.join(', ')}`)
 }
 
 function ask (

@@ -1,12 +1,12 @@
 /**
- * The rules for schedules. Only the leader of the job queue knows the tube of an existing schedule, so it decides about
- * replacing and deleting one, and it filters the list.
+ * The rules for schedules. The leader of the job queue filters the list, and decides about a schedule that is named
+ * without its tube, and about the other tubes of a flow.
  */
 import { Operation, tubeResource } from '../../../base/domain/acl.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { audited, type Change, changeOf } from './changes.ts'
 import { depending, named, type Need, needs, topic } from './needs.ts'
-import { chain, type Rules, whole } from './rule.ts'
+import { chain, type Response, type Rules, whole } from './rule.ts'
 
 interface Place {
   readonly topic: string
@@ -26,16 +26,35 @@ const changes = (verb: string) => (request: Place & { readonly name: string }): 
   changeOf(topic, resourceOf(request), `${verb} the schedule ${request.name}`)
 ]
 
-export const scheduleRules: Rules<`schedule${'Set' | 'Delete' | 'List'}`> = {
+/** The client gets no error if there was no such schedule, but the audit log must not report a change. */
+const unlessFound = (
+  { schedules = [], isRepeated = false }: Response<'scheduleDelete'>,
+  _context: unknown,
+  changes: readonly Change[]
+) =>
+  schedules.length > 0 || isRepeated
+    ? []
+    : changes.map(({ name }) => ({ name, errorCode: ErrorCode.RESOURCE_NOT_FOUND }))
+
+const read = needsOn(Operation.Read, Operation.Read)
+const write = needsOn(Operation.Write, Operation.Write)
+const alter = needsOn(Operation.Write, Operation.Alter)
+
+export const scheduleRules: Rules<`schedule${'Set' | 'Delete' | 'List' | 'Control'}`> = {
   scheduleSet: chain<'scheduleSet'>(whole(needs(Operation.Write, resource), denial => denial), audited(changes('set'))),
   scheduleDelete: chain<'scheduleDelete'>(
     whole(needsOn(Operation.Write, Operation.Delete), denial => denial),
-    // The client gets no error if there was no such schedule, but the audit log must not report a deletion.
-    audited(
-      changes('delete'),
-      ({ schedules = [] }, _context, changes) =>
-        schedules.length > 0 ? [] : changes.map(({ name }) => ({ name, errorCode: ErrorCode.RESOURCE_NOT_FOUND }))
-    )
+    audited(changes('delete'), unlessFound)
   ),
-  scheduleList: whole<'scheduleList'>(needsOn(Operation.Read, Operation.Read), denial => denial)
+  scheduleList: whole<'scheduleList'>(read, denial => denial),
+  scheduleControl: chain<'scheduleControl'>(
+    whole<'scheduleControl'>(
+      depending(({ action }) => action === 'show' ? read : action === 'trigger' ? write : alter),
+      denial => denial
+    ),
+    audited<'scheduleControl'>(
+      request => request.action === 'show' ? [] : changes(request.action)(request),
+      unlessFound
+    )
+  )
 }

@@ -1,0 +1,147 @@
+/**
+ * Writes the changes that clients ask for. The caller has checked the rights, and that the schedule is free. Each
+ * change is one batch with its receipt, and gets its response when the store has applied that.
+ */
+import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { PendingStatus } from '../../../base/domain/pending-status.ts'
+import { afterPause, afterRun, afterSet, dropUntil, planTrigger } from '../../../base/timing/progression.ts'
+import { Timetable } from '../../../base/timing/timetable.ts'
+import { hasSameTicks, ruleOf, schedulesMax } from '../../../base/timing/timing.ts'
+import type { JobColumns } from '../../../pending/entries.ts'
+import { RowState } from '../../../pending/rows.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { ControlSchedule, DeleteSchedule, SchedulesFound, SetSchedule } from '../../partition/messages.ts'
+import { levelRejection, type ScheduleParts } from './parts.ts'
+import type { Receipts } from './receipts.ts'
+import { needsPacking, type Rejection, writeBody } from './runs.ts'
+import type { Schedule, ScheduleTable } from './schedule-table.ts'
+
+export type NamedRequest = SetSchedule | DeleteSchedule | ControlSchedule
+
+/** A request at the moment in which it is served. */
+export interface Call<Request extends NamedRequest = NamedRequest> {
+  readonly request: Request
+  readonly dateMs: number
+  readonly out: Outbox
+  readonly respond: (fields: Partial<SchedulesFound>, out: Outbox) => void
+}
+
+export class ScheduleChanges {
+  readonly #parts: ScheduleParts
+  readonly #table: ScheduleTable
+  readonly #receipts: Receipts
+
+  constructor (parts: ScheduleParts, table: ScheduleTable, receipts: Receipts) {
+    this.#parts = parts
+    this.#table = table
+    this.#receipts = receipts
+  }
+
+  set (call: Call<SetSchedule>, existing: Schedule | undefined, payload: Uint8Array): Rejection | undefined {
+    const { entries, zones, events } = this.#parts
+    const { request: { name, timing, template }, dateMs } = call
+    const { tube, priority, ttrMs, jobKey: key, keepMs } = template
+    const rejection = this.#setProblem(call.request, existing)
+    if (rejection !== undefined) return rejection
+    const previous = existing && { table: existing.timetable!, before: this.#table.progressionOf(existing) }
+    const droppedBefore = previous?.before.droppedTicks ?? 0
+    // An earlier version cannot take over a tick that belongs to another timing.
+    if (previous !== undefined && !this.#table.hasControl && !hasSameTicks(previous.table.timing, timing)) {
+      previous.before = dropUntil(previous.table, previous.before, dateMs)
+    }
+    const after = afterSet(new Timetable(timing, zones), dateMs, previous)
+    if (existing !== undefined) this.hold(existing)
+    const schedule = existing ?? this.#table.add(name, tube)
+    const packing = needsPacking(template) && { isPacked: 1 }
+    const columns: JobColumns = {
+      due: after.position.dueMs,
+      state: RowState.schedule,
+      priority,
+      attempts: 0,
+      token: 0,
+      idempotencyKey: '',
+      tube,
+      ttrMs,
+      optional: { name, rule: ruleOf(timing), key, keepMs, ...packing, ...this.#table.columnsOf(schedule, after) }
+    }
+    // This type of entry creates or overwrites the row with a given id.
+    entries.relocated(schedule.id, columns, writeBody(entries, payload, dateMs))
+    return this.#commit(call, schedule, 0, () => events.ticked(0, after.droppedTicks - droppedBefore))
+  }
+
+  delete (call: Call, schedule: Schedule): undefined {
+    const schedules = [this.#table.describe(schedule, call.dateMs)]
+    this.hold(schedule)
+    this.#parts.entries.finish(schedule.id, PendingStatus.unknown, 0)
+    return this.#commit({ ...call, respond: (_, out) => call.respond({ schedules }, out) }, schedule, 0, () => {})
+  }
+
+  setPaused (call: Call, schedule: Schedule, isPaused: boolean): undefined {
+    const after = afterPause(schedule.timetable!, this.#table.progressionOf(schedule), call.dateMs, isPaused)
+    this.hold(schedule)
+    const droppedTicks = this.#table.change(schedule, after)
+    return this.#commit(call, schedule, 0, () => this.#parts.events.ticked(0, droppedTicks))
+  }
+
+  /** The schedule is held already, because its payload had to be read. */
+  trigger (call: Call, schedule: Schedule, payload: Uint8Array): Rejection | undefined {
+    const { runs, space, entries, events } = this.#parts
+    const { dateMs } = call
+    const row = this.#table.rowOf(schedule)
+    if (space.isShort) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is too full to store a run']
+    const problem = runs.fits(row, payload) ? runs.pauseReason : 'the job queue is full'
+    if (problem !== undefined) return [ErrorCode.POLICY_VIOLATION, problem]
+    const [before, isRunning] = [this.#table.progressionOf(schedule), runs.isRunning(row)]
+    // Each further attempt passes the idempotency key of one stored job.
+    for (let notBeforeMs = 0;;) {
+      const plan = planTrigger(schedule.timetable!, before, { nowMs: dateMs, isRunning, notBeforeMs })
+      const run = runs.start({ row, name: schedule.name, tickMs: plan.tickMs, payload }, entries, dateMs)
+      notBeforeMs = plan.tickMs + 1
+      if (run === undefined) continue
+      this.#table.change(schedule, afterRun(plan, run.id))
+      return this.#commit(call, schedule, run.id, () => {
+        run.applied?.()
+        events.ticked(1, 0)
+      })
+    }
+  }
+
+  hold (schedule: Schedule): void {
+    schedule.hasTicked = false
+    this.#table.hold(schedule)
+    this.#parts.busy.add(this.#table.rowOf(schedule))
+  }
+
+  #setProblem ({ name }: SetSchedule, existing: Schedule | undefined): Rejection | undefined {
+    const { space } = this.#parts
+    // Programs set their schedules when they start, and must be able to start in order to process a backlog.
+    const isShort = existing === undefined ? space.isShort : space.isShortForClaims
+    if (isShort) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is too full to store a schedule']
+    if (existing !== undefined) return undefined
+    if (this.#table.count >= schedulesMax) {
+      return [
+        ErrorCode.POLICY_VIOLATION,
+        `a partition or job queue has at most ${schedulesMax} schedules: delete some, or use delays for single events`
+      ]
+    }
+    if (this.#table.named(name).size === 0) return undefined
+    return levelRejection(this.#parts, 'schedules with the same name in several tubes')
+  }
+
+  #commit (
+    { request: { retry }, dateMs, out, respond }: Call,
+    schedule: Schedule,
+    run: number,
+    applied: () => void
+  ): undefined {
+    const { runs, entries, whenApplied } = this.#parts
+    const table = this.#table
+    if (retry && table.hasControl) this.#receipts.write(retry, { id: table.takeId(), tube: schedule.tube, run }, dateMs)
+    whenApplied(runs.append(entries, dateMs, out), out => {
+      table.release(schedule)
+      applied()
+      respond({ run, schedules: table.rowOf(schedule) === -1 ? [] : [table.describe(schedule, dateMs)] }, out)
+    })
+    return undefined
+  }
+}

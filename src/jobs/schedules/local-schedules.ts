@@ -1,0 +1,159 @@
+/** The schedules of the storages whose calls are synchronous and atomic: memory and SQLite. */
+import type { ScheduledJobs } from '../../base/domain/scheduled-jobs.ts'
+import { afterRun, planTrigger } from '../../base/timing/progression.ts'
+import { schedulesMax } from '../../base/timing/timing.ts'
+import type { RingMQError } from '../../client/errors/error.ts'
+import { isFinished, type JobNode } from '../flow-rules.ts'
+import type { StoredSchedule } from '../storage-control.ts'
+import type { NewFlowJob, NewSchedule, SeenSchedule } from '../storage-features.ts'
+import { freeId } from './rows.ts'
+import {
+  chosen,
+  jobsOf,
+  newSchedule,
+  type Schedule,
+  seenSchedule,
+  type Template,
+  templateOf,
+  tooManySchedules,
+  warnOfNamesake,
+  withJobs,
+  withPause
+} from './schedule.ts'
+import { fullRetryMs, runOf, sweepStepsMax, Ticking } from './ticking.ts'
+
+export interface ScheduleStore {
+  /** The time of the wall clock. */
+  readonly nowMs: number
+  readonly count: number
+  /** The earliest tick of the schedules that are not paused, or Infinity. It is read only while none is due. */
+  readonly nextTickMs: number
+  all(): Schedule[]
+  get(id: string): Schedule | undefined
+  /** Returns the schedules with a name. Given a topic, it may return only that topic's and the one without alias. */
+  named(name: string, topic?: string): Schedule[]
+  /** Returns the ids of a page of the schedules that are due, or ahead of the clock. */
+  due(offset: number): string[]
+  /** The caller may keep the body. */
+  template(schedule: Schedule): Template
+  /** Creates or replaces a schedule. @throws RingMQError  QUEUE_FULL, before any change */
+  set(schedule: Schedule, template: Template): void
+  update(schedule: Schedule): void
+  delete(schedule: Schedule): void
+  job(id: number): JobNode | undefined
+  /**
+   * @returns the id of the root, or undefined if its unique id is taken
+   * @throws RingMQError  QUEUE_FULL, before any change
+   */
+  put(run: ScheduledJobs<NewFlowJob>): number | undefined
+}
+
+/** A storage with schedules sweeps at least this often, because the wall clock may be set while a timer runs. */
+const clockCheckMs = 60_000
+
+export class LocalSchedules {
+  readonly #store: ScheduleStore
+  readonly #ticking = new Ticking()
+
+  constructor (store: ScheduleStore) {
+    this.#store = store
+  }
+
+  set (given: NewSchedule): void {
+    const store = this.#store
+    const { name, job: { topic } } = given
+    const near = store.named(name, topic)
+    const [before] = chosen(near, topic)
+    if (before === undefined && store.count >= schedulesMax) throw tooManySchedules()
+    const other = before === undefined ? near[0] ?? store.named(name)[0] : undefined
+    store.set(newSchedule(before?.id ?? freeId(name, topic, near), given, store.nowMs, before), templateOf(given))
+    warnOfNamesake(given, other?.topic)
+  }
+
+  delete (name: string, topic: string | undefined): boolean {
+    const found = this.#chosen(name, topic)
+    for (const schedule of found) this.#store.delete(schedule)
+    return found.length > 0
+  }
+
+  list (): SeenSchedule[] {
+    return this.#store.all().map(schedule => seenSchedule(schedule, this.#store.nowMs))
+  }
+
+  find (name: string, topic: string | undefined): StoredSchedule | undefined {
+    const [found] = this.#chosen(name, topic)
+    return found && withJobs(seenSchedule(found, this.#store.nowMs), jobsOf(found, this.#store.template(found)))
+  }
+
+  setPaused (name: string, topic: string | undefined, isPaused: boolean): boolean {
+    const [found] = this.#chosen(name, topic)
+    if (found !== undefined) this.#store.update(withPause(found, this.#store.nowMs, isPaused))
+    return found !== undefined
+  }
+
+  trigger (name: string, topic: string | undefined): number | undefined {
+    const store = this.#store
+    const [found] = this.#chosen(name, topic)
+    if (found === undefined) return undefined
+    // Each further attempt passes the unique id of one stored job.
+    for (let notBeforeMs = 0;;) {
+      const plan = planTrigger(found.table, found, {
+        nowMs: store.nowMs,
+        isRunning: this.#isRunning(found),
+        notBeforeMs
+      })
+      const run = store.put(runOf(found, store.template(found), plan.tickMs))
+      notBeforeMs = plan.tickMs + 1
+      if (run === undefined) continue
+      store.update({ ...found, ...afterRun(plan, run) })
+      return run
+    }
+  }
+
+  /** Takes some of the steps that are due. @returns the milliseconds until the next call is needed */
+  tick (): number {
+    const store = this.#store
+    try {
+      for (let left = sweepStepsMax; left > 0;) {
+        const changes = store.due(this.#ticking.offset('')).map(id => this.#step(store.get(id)))
+        const pauseMs = this.#ticking.turnPage('', changes)
+        if (pauseMs > 0) return pauseMs < Infinity ? pauseMs : this.#idleMs()
+        left -= changes.length
+      }
+      return 0
+    } catch (error) {
+      if ((error as RingMQError).code !== 'QUEUE_FULL') throw error
+      return fullRetryMs
+    }
+  }
+
+  #idleMs (): number {
+    const { nextTickMs, nowMs } = this.#store
+    return nextTickMs === Infinity ? Infinity : Math.min(clockCheckMs, nextTickMs - nowMs)
+  }
+
+  /** Returns whether the schedule has changed. */
+  #step (schedule: Schedule | undefined): boolean {
+    const store = this.#store
+    if (schedule === undefined) return true
+    const plan = this.#ticking.plan(schedule, store.nowMs, this.#isRunning(schedule))
+    if (plan === undefined) return false
+    const { id, name, topic } = schedule
+    if (id !== name && store.get(name)?.topic === topic) store.delete(schedule)
+    else {
+      const { tickMs } = plan
+      const run = tickMs === undefined ? undefined : store.put(runOf(schedule, store.template(schedule), tickMs))
+      store.update({ ...schedule, ...afterRun(plan, run) })
+    }
+    return true
+  }
+
+  #chosen (name: string, topic: string | undefined): Schedule[] {
+    return chosen(this.#store.named(name, topic), topic)
+  }
+
+  #isRunning ({ lastRun, topic }: Schedule): boolean {
+    const job = this.#store.job(lastRun)
+    return job?.topic === topic && !isFinished(job.state) && job.state !== 'buried' && job.buriedDescendants === 0
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * The form in which SQLite, MySQL and Redis store a schedule. They share it with older programs, which know one
+ * schedule for each name, and neither flows nor pauses.
+ *
+ * | an older program | so |
+ * |---|---|
+ * | takes the name for the key | a second topic's schedule with that name is stored under an *alias* |
+ * | ticks whatever is due | the times of a schedule that it would run wrongly are shifted out of its sight |
+ * | keeps the times when it sets the same timing | a pause is a second shift, and survives that program's start |
+ * | ignores further fields of the rule, and drops them when it sets | they hold what it need not know |
+ * | changes the last run without its tick | the tick is stored with the id that it belongs to |
+ * | counts intervals from the due time | an overdue tick of a former timing is stored beside one of the new timing |
+ */
+import { createHash } from 'node:crypto'
+import { type Position, skewMsMax, Timetable } from '../../base/timing/timetable.ts'
+import { ruleOf, timingOfRule } from '../../base/timing/timing.ts'
+import type { Schedule } from './schedule.ts'
+
+export interface ScheduleRow extends Position {
+  readonly id: string
+  readonly topic: string
+  readonly rule: string
+  readonly lastRun: number
+  readonly droppedTicks: number
+}
+
+/** More than twice the latest tick. A shift adds it to the due time, and subtracts it from the other time. */
+export const shiftMs = 1e15
+const timingFields = 7
+
+/** Returns the inclusive ranges of stored times whose schedules are due or ahead of the clock, as SQL or Lua. */
+export const dueRanges = (now: string): Array<readonly [time: 'due' | 'since', from: string, to: string]> =>
+  [shiftMs, 0].flatMap(shift => [
+    ['due', `${shift}`, `${now} + ${shift}`] as const,
+    ['since', `${now} + ${skewMsMax + 1} - ${shift}`, `${shiftMs / 2 - shift}`] as const
+  ])
+
+const digest = (text: string): string => createHash('sha256').update(text).digest('hex').slice(0, 24)
+
+export const aliasOf = (name: string, topic: string): string => `~${digest(name)}${digest(topic)}`
+
+/** Returns the inclusive range in which the aliases of a name sort: that of one topic, or all. */
+export const aliasRange = (name: string, topic: string | undefined): [string, string] =>
+  topic === undefined ? [`~${digest(name)}`, `~${digest(name)}g`] : [aliasOf(name, topic), aliasOf(name, topic)]
+
+/** Returns the id for a new schedule. */
+export const freeId = (name: string, topic: string, namesakes: readonly Schedule[]): string =>
+  namesakes.some(({ id }) => id === name) ? aliasOf(name, topic) : name
+
+export function rowOf (schedule: Schedule): ScheduleRow {
+  const { id, name, topic, table, isPacked, isPaused, lastRun, lastTickMs, droppedTicks, backlogMs, freshMs } = schedule
+  const { dueMs, utcOffsetMs, sinceMs } = schedule.position
+  const { cron, everyMs } = table.timing
+  const formerMs = dueMs <= sinceMs ? dueMs : 0
+  const shownMs = formerMs === 0 ? dueMs : cron === '' ? table.after(sinceMs - everyMs, 0).dueMs : sinceMs
+  const shift = shiftMs * (isPaused ? 2 : Number(isPacked || id !== name))
+  const more = [Number(isPacked), lastRun, lastTickMs, backlogMs, freshMs, formerMs, id === name ? '' : name]
+  const rule = [ruleOf(table.timing), ...more].join('|')
+  return { id, topic, rule, dueMs: shownMs + shift, utcOffsetMs, sinceMs: sinceMs - shift, lastRun, droppedTicks }
+}
+
+export function scheduleOf (row: ScheduleRow): Schedule {
+  const { id, topic, rule, utcOffsetMs, lastRun, droppedTicks } = row
+  const more = rule.split('|').slice(timingFields)
+  const [packed, run, tickMs = 0, backlogMs = 0, freshMs = 0, formerMs = 0] = more.splice(0, 6).map(Number)
+  const shifts = Math.floor(row.dueMs / shiftMs)
+  const [dueMs, sinceMs] = [row.dueMs - shifts * shiftMs, row.sinceMs + shifts * shiftMs]
+  return {
+    id,
+    name: more.join('|') || id,
+    topic,
+    table: new Timetable(timingOfRule(rule)),
+    isPacked: packed === 1,
+    isPaused: shifts === 2,
+    position: { dueMs: dueMs <= sinceMs && formerMs !== 0 ? formerMs : dueMs, utcOffsetMs, sinceMs },
+    lastRun,
+    lastTickMs: run === lastRun ? tickMs : 0,
+    droppedTicks,
+    backlogMs,
+    freshMs
+  }
+}

@@ -1,0 +1,96 @@
+/** A schedule in one of the library's own storages, and what setting, finding and pausing it mean in all of them. */
+import { packedProblem, packJobs, type ScheduledJobs, unpackJobs } from '../../base/domain/scheduled-jobs.ts'
+import { afterPause, afterSet, type Progression, upcoming } from '../../base/timing/progression.ts'
+import { Timetable } from '../../base/timing/timetable.ts'
+import { ambiguityText, namesakeText, schedulesMax } from '../../base/timing/timing.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import { warnOnce } from '../../client/warnings.ts'
+import type { StoredSchedule } from '../storage-control.ts'
+import type { NewFlowJob, NewSchedule, SeenSchedule } from '../storage-features.ts'
+
+export interface Schedule extends Progression {
+  /** Unique in the storage: the name or, if another topic had that first, an alias (rows.ts). */
+  readonly id: string
+  readonly name: string
+  readonly topic: string
+  readonly table: Timetable
+  /** Whether the body of its template holds packed jobs. */
+  readonly isPacked: boolean
+}
+
+/** The stored form of what a schedule puts. */
+export type Template = Pick<NewSchedule['job'], 'body' | 'priority' | 'ttrMs' | 'key' | 'keepMs'>
+
+const needsPacking = ({ job, flow }: NewSchedule): boolean => flow !== undefined || job.keepFailedMs !== undefined
+
+export const newJobsOf = ({ job, flow }: NewSchedule): NewFlowJob[] => [...flow?.descendants ?? [], {
+  ...job,
+  delayMs: 0
+}]
+
+/** @throws RingMQError  MESSAGE_TOO_LARGE */
+export function templateOf (schedule: NewSchedule): Template {
+  const { body, priority, ttrMs, key, keepMs } = schedule.job
+  if (!needsPacking(schedule)) return { body, priority, ttrMs, key, keepMs }
+  const packed = packJobs({ jobs: newJobsOf(schedule), onChildFailure: schedule.flow?.onChildFailure })
+  const problem = packedProblem(packed)
+  if (problem !== undefined) throw new RingMQError('MESSAGE_TOO_LARGE', problem)
+  return { body: packed, priority, ttrMs }
+}
+
+export function jobsOf ({ topic, isPacked }: Schedule, template: Template): ScheduledJobs<NewFlowJob> {
+  const { body, priority, ttrMs, key, keepMs } = template
+  if (isPacked) return unpackJobs(body)
+  const options = { ...key !== undefined && { key }, ...keepMs !== undefined && { keepMs } }
+  return { jobs: [{ topic, body, priority, delayMs: 0, ttrMs, ...options }] }
+}
+
+/** @param before  the schedule that is replaced */
+export function newSchedule (id: string, given: NewSchedule, nowMs: number, before: Schedule | undefined): Schedule {
+  const table = new Timetable(given.timing)
+  const progression = afterSet(table, nowMs, before && { table: before.table, before })
+  return { ...progression, id, name: given.name, topic: given.job.topic, table, isPacked: needsPacking(given) }
+}
+
+export const withPause = (schedule: Schedule, nowMs: number, isPaused: boolean): Schedule => ({
+  ...schedule,
+  ...afterPause(schedule.table, schedule, nowMs, isPaused)
+})
+
+/**
+ * Returns those of the schedules with one name that a call means. A topic has two only if an older program has moved
+ * the name there. The first one then counts.
+ * @throws RingMQError  INVALID_ARGUMENT if the name is ambiguous
+ */
+export function chosen<S extends Schedule> (namesakes: readonly S[], topic: string | undefined): S[] {
+  const found = namesakes.filter(schedule => schedule.topic === (topic ?? schedule.topic))
+  const topics = [...new Set(found.map(schedule => schedule.topic))].sort()
+  if (topics.length > 1) throw new RingMQError('INVALID_ARGUMENT', ambiguityText(found[0]!.name, topics))
+  return found.sort((a, b) => Number(b.id === b.name) - Number(a.id === a.name))
+}
+
+/** Call it after a schedule was created. @param other  another topic that has a schedule with its name */
+export function warnOfNamesake ({ name, job: { topic } }: NewSchedule, other: string | undefined): void {
+  if (other !== undefined) warnOnce(namesakeText(name, topic, other), `namesake ${name}`)
+}
+
+export function seenSchedule (schedule: Schedule, nowMs: number): SeenSchedule {
+  const { name, topic, table, droppedTicks, lastRun, lastTickMs, isPaused } = schedule
+  return {
+    name,
+    topic,
+    timing: table.timing,
+    nextTickMs: upcoming(table, schedule, nowMs).dueMs,
+    droppedTicks,
+    ...lastRun !== 0 && { lastRun: { jobId: lastRun, ...lastTickMs !== 0 && { tickMs: lastTickMs } } },
+    ...isPaused && { isPaused }
+  }
+}
+
+export function withJobs (seen: SeenSchedule, { jobs, onChildFailure }: ScheduledJobs<NewFlowJob>): StoredSchedule {
+  const { delayMs: _, ...job } = jobs.at(-1)!
+  return { ...seen, job, ...onChildFailure && { flow: { descendants: jobs.slice(0, -1), onChildFailure } } }
+}
+
+export const tooManySchedules = (): RingMQError =>
+  new RingMQError('QUEUE_FULL', `the storage has its limit of ${schedulesMax} schedules: delete some first`)

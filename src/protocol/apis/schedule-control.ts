@@ -1,0 +1,31 @@
+/**
+ * Shows a schedule with what it stores, or pauses, resumes or triggers it. The response has the schedule, or none if
+ * there is none. All actions but `show` need feature level 14.
+ */
+import { defineApi } from '../api.ts'
+import { retryToken } from '../jobs.ts'
+import { schedulePlace, schedulesResponse, scheduleTemplate } from '../schedules.ts'
+import { int64, string, struct } from '../schema.ts'
+
+export const scheduleControl = defineApi({
+  key: 10038,
+  name: 'scheduleControl',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    ...schedulePlace,
+    name: string(),
+    /** It may be empty if only one tube has a schedule with this name. */
+    tube: string().or(''),
+    /** `show`, `pause`, `resume` or `trigger`. */
+    action: string(),
+    retry: retryToken.or(null).tagged(0)
+  },
+  response: {
+    ...schedulesResponse,
+    /** The id of the job, or the offset of the message, that `trigger` has stored. */
+    run: int64().or(0),
+    /** The result of `show`. */
+    template: struct(scheduleTemplate(0)).nullable().or(null)
+  }
+})
