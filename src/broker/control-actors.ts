@@ -87,7 +87,7 @@ export async function openController (
       ),
       overhead: config.raftCompactionOverhead
     },
-    placer: partitionPlacer(context.placer, logger, logs),
+    placer: partitionPlacer(context.placer, context.system.scheduler, logger, logs),
     groups: groupsId(threads),
     edges: ofThreads(index => index as ActorId),
     peers: raftAddress === undefined

@@ -46,7 +46,7 @@ export class ActorSystem implements CellHost {
   readonly thread: ThreadIndex
   readonly placement: Placement
   readonly #codecs: Codecs
-  readonly #scheduler: Scheduler
+  readonly scheduler: Scheduler
   readonly #limits: SystemLimits
   readonly #words: Int32Array
   readonly #lifecycle: ActorLifecycle
@@ -88,7 +88,7 @@ export class ActorSystem implements CellHost {
     this.thread = options.thread ?? 0 as ThreadIndex
     this.placement = options.placement ?? new Placement()
     this.#codecs = options.codecs ?? new Codecs()
-    this.#scheduler = options.scheduler ?? nodeScheduler
+    this.scheduler = options.scheduler ?? nodeScheduler
     this.#limits = { ...systemLimits, ...options.limits }
     this.#words = new Int32Array(options.words ?? createThreadWords())
     this.#links = new Links(this.#words, this.#codecs, this.#limits)
@@ -97,11 +97,11 @@ export class ActorSystem implements CellHost {
     this.#timers = new Timers(this.#limits.timersMax)
     this.#asks = new Asks(this.#limits.asksMax, this.#limits.lateRepliesMax)
     this.#held = new HeldMessages(this.#codecs, { bytesMax: this.#limits.heldBytesMax, waitMs: this.#limits.heldMs })
-    this.#turns = new Turns(this.#scheduler, this.#limits.restMs, () => this.#runTurn(), this.#plan)
+    this.#turns = new Turns(this.scheduler, this.#limits.restMs, () => this.#runTurn(), this.#plan)
     this.#lifecycle = new ActorLifecycle({
       thread: this.thread,
       placement: this.placement,
-      scheduler: this.#scheduler,
+      scheduler: this.scheduler,
       limits: this.#limits,
       onEvent: options.onEvent ?? (() => {}),
       begin: () => {

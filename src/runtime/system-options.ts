@@ -46,7 +46,11 @@ export const systemLimits = {
   ringDelayTurnsMax: 3,
   /** How long a moving actor may take to reply to the requests it has accepted. */
   settleMs: 1000,
-  closeMs: 10_000
+  /**
+   * A close that takes longer ends the thread, with all its healthy actors. A log needs many turns and several syncs to
+   * close, which can take well over ten seconds on an overloaded machine.
+   */
+  closeMs: 60_000
 }
 export type SystemLimits = typeof systemLimits
 

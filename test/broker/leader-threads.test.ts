@@ -8,7 +8,9 @@ import { partitionName } from '../../src/broker/actor-specs.ts'
 import { partitionPlacer } from '../../src/broker/partition-placer.ts'
 import { stoppedBeforeStart } from '../../src/runtime/actor-lifecycle.ts'
 import type { Placer } from '../../src/runtime/program.ts'
+import { nodeScheduler } from '../../src/runtime/scheduler.ts'
 import { Supervisor } from '../../src/runtime/supervisor.ts'
+import { until } from '../until.ts'
 
 t.setTimeout(600_000)
 
@@ -34,7 +36,7 @@ t.test('each of three threads gets a third of the partitions that one of three b
         mayBegin: true
       }) as unknown as PartitionSpec
   )
-  const { place } = partitionPlacer(placer, console as unknown as Logger, {
+  const { place } = partitionPlacer(placer, { later: () => () => {} }, console as unknown as Logger, {
     exists: async () => false,
     remove: async () => {}
   })
@@ -45,12 +47,27 @@ t.test('each of three threads gets a third of the partitions that one of three b
   t.strictSame(threads.sort(), [0, 0, 0, 1, 1, 1, 2, 2, 2])
 })
 
+t.test('a partition that cannot open does not hold up the others of its topic', async t => {
+  const starts = [new Promise(() => {}), Promise.resolve(7)]
+  const placer = { place: async () => await starts.shift() } as unknown as Placer
+  const files = { exists: async () => true, remove: async () => {} }
+  const { place } = partitionPlacer(placer, nodeScheduler, console as unknown as Logger, files)
+  const specs = [0, 1].map(partition => ({ partition, voters: [1] })) as unknown as PartitionSpec[]
+  const posted: Message[] = []
+  place('a'.repeat(32) as TopicId, specs).run(message => posted.push(message))
+  await until(() => posted.length > 0)
+  t.hasStrict(posted, [{ kind: 'partitions-placed', partitions: [1], actors: [7] }])
+})
+
 t.test('a stop while partitions are opening is not logged as an error', async t => {
   const logged: unknown[] = []
   const logger = { error: ({ error }: { error: Error }) => logged.push(error.message) } as unknown as Logger
   for (const message of [stoppedBeforeStart, 'no disk']) {
     const placer = { place: async () => await Promise.reject(new Error(message)) } as unknown as Placer
-    const { place } = partitionPlacer(placer, logger, { exists: async () => true, remove: async () => {} })
+    const { place } = partitionPlacer(placer, nodeScheduler, logger, {
+      exists: async () => true,
+      remove: async () => {}
+    })
     const specs = [{ partition: 0, voters: [1] }] as unknown as PartitionSpec[]
     await new Promise(resolve => place('a'.repeat(32) as TopicId, specs).run(resolve))
   }
