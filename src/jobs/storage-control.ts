@@ -40,7 +40,8 @@ export interface SearchPage {
  * - A job with `keepFailedMs` is cancelled, as by `cancel`, once it has been buried for that long. A sweep of its topic
  *   does that. A kick ends the period, and the next burial starts a new one.
  * - If a storage repeats a request by itself, the call still takes effect once and returns the first result, even if
- *   its jobs have ended meanwhile.
+ *   its jobs have ended meanwhile. A repeated put may be cancelled at once, in favour of a newer one with its debounce
+ *   id.
  */
 export interface ControlStorage {
   /** Stores jobs as `put` does, and says for each whether it is new. */

@@ -17,6 +17,9 @@
  * - A reservation ends at its deadline, even before a sweep has run. From then on, its token changes nothing.
  * - Calls that one program makes without waiting in between take effect in their order.
  *
+ * A full storage rejects what adds jobs, schedules or pauses, and continues with everything else. A database that has
+ * no space left for its own pages may reject any call with `QUEUE_FULL`. A rejected call has changed nothing.
+ *
  * The storage owns the clock, because processes that share jobs must agree on the time. A sweep therefore takes no time
  * as an argument, and returns a duration.
  *
@@ -111,7 +114,8 @@ export interface JobStorage
   put(jobs: readonly NewJob[]): Promise<number[]>
   /**
    * Reserves up to `count` ready jobs of these topics, by lowest priority value and then lowest id. Each job has its
-   * own TTR. If the jobs are many or large, it may return fewer, but at least one if any is ready.
+   * own TTR. If the jobs are many or large, it may return fewer, but at least one if any is ready. It may pass over a
+   * job that another call has locked. If a storage repeats a claim, it may first release the jobs of the lost attempt.
    *
    * @param token    a new token for each call; together with a job's id, it identifies the reservation
    * @param waiting  if the storage can wait, the call waits for a job until this signal is aborted

@@ -17,6 +17,7 @@ export interface Program {
   readonly isFull: boolean
   /** The actions to leave out, by their names. */
   readonly without: RegExp | undefined
+  readonly effectOfFailure: 'optional' | 'unknown'
   readonly history: History
   readonly plans: Plans
   /** The ids that calls have returned, with the latest last. */
@@ -32,7 +33,8 @@ export interface Program {
 /** A queue with its connections, which stands for a process. */
 export interface Process {
   readonly queue: JobQueue
-  readonly link: Link
+  /** Undefined if no fault strikes the queue. */
+  readonly link: Link | undefined
   /** All jobs that `reserve` has returned. */
   readonly reserved: Held[]
   /** Notes that a claimed job has reached a worker. */
@@ -124,13 +126,14 @@ export class Client {
 
   #effectOf (code: string, access: Access): Call['effect'] {
     const { isFull, site, ending } = this.program
-    if (code === 'UNAVAILABLE') return access === 'reads' ? 'none' : site.commitsLate === true ? 'unknown' : 'optional'
+    if (code === 'UNAVAILABLE') return access === 'reads' ? 'none' : this.program.effectOfFailure
     const mayRefuse = isFull && (access === 'stores' || site.lacksReserve === true)
     return (code === 'QUEUE_FULL' && mayRefuse) || code === ending.signal.reason ? 'none' : 'certain'
   }
 
   #injectFault (call: Call): void {
     const { dice, process: { link }, program: { history, count } } = this
+    if (link === undefined) return
     const kind = dice.pick(['lost response', 'lost response', 'lost response', 'lost request', 'reconnect'])
     const calls = dice.pick([0, 4, 30])
     const note = (): void => {

@@ -1,7 +1,7 @@
 /** The calls that put jobs, and those that change a job without having reserved it. */
 import type { Client } from './client.ts'
 import type { Call } from './history.ts'
-import type { Model } from './model.ts'
+import type { Model, Plan } from './model.ts'
 import { described, uniqueIds } from './plans.ts'
 
 export async function put (client: Client, plan = client.program.plans.job(client.dice)): Promise<void> {
@@ -14,16 +14,22 @@ export async function put (client: Client, plan = client.program.plans.job(clien
     await client.call('stores', `add${text}`, async () => {
       const { id, isNew } = await (isFlow ? queue.addFlow(flow) : queue.add(topic, body, options))
       return { id: client.learn(id), isNew }
-    }, (model, seen) => model.add(plan, seen?.id))
+    }, (model, seen, call) => model.add(plan, seen?.id, overlaps(client, call)))
   } else {
     await client.call(
       'stores',
       `put${text}`,
       async () => client.learn(await (isFlow ? queue.putFlow(flow) : queue.put(topic, body, options))),
-      (model, seen) => model.add(plan, seen).id
+      (model, seen, call) => model.add(plan, seen, overlaps(client, call)).id
     )
   }
 }
+
+/** Returns a test for jobs whose own put had not ended when this one began. */
+const overlaps = ({ program: { history } }: Client, call: Call) => ({ name }: Plan): boolean =>
+  history.calls.some(other =>
+    other !== call && other.text.includes(` ${name}@`) && (other.end > call.start || other.effect === 'unknown')
+  )
 
 export const putFlow = (client: Client): Promise<void> => put(client, client.program.plans.flow(client.dice))
 
@@ -35,7 +41,7 @@ export async function putBatch (client: Client, topic = client.anyTopic()): Prom
     'stores',
     `putBatch ${batch.map(described).join(', ')}`,
     async () => (await queue.putBatch(batch.map(plan => plans.toPut(plan)))).map(id => client.learn(id)),
-    (model, seen) => batch.map((plan, index) => model.add(plan, seen?.[index]).id)
+    (model, seen, call) => batch.map((plan, index) => model.add(plan, seen?.[index], overlaps(client, call)).id)
   )
 }
 

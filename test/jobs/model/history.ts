@@ -48,11 +48,6 @@ export class History {
     Object.assign(call, { end: this.next(), endMs: Date.now(), effect, seen })
   }
 
-  /** Whether another call may have been changing something during this one. */
-  isContended (call: Call): boolean {
-    return this.calls.some(other => other !== call && !other.isRead && other.start < call.end && other.end > call.start)
-  }
-
   /** Lists the calls that began before a position. */
   lines (end = Infinity): string[] {
     return this.calls.filter(({ start }) => start < end).sort((a, b) => a.start - b.start).map(lineOf)

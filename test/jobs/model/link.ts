@@ -14,6 +14,8 @@ export class Link {
   fault: Fault | undefined
   /** A distant client leaves others time to act between the requests of one call. */
   latencyMs = 0
+  /** How many connections have closed. */
+  closes = 0
   readonly #closers = new Set<() => void>()
 
   readonly #awaitsServer: boolean
@@ -44,6 +46,7 @@ export class Link {
     this.#closers.add(close)
     far.on('error', () => {}).on('close', () => near.destroy())
     near.on('close', () => {
+      this.closes++
       this.#closers.delete(close)
       far.destroy()
     })

@@ -75,6 +75,8 @@ export interface Named {
 export interface Freedoms {
   /** "A storage may cancel in several steps." */
   readonly cancelsInSteps?: boolean
+  /** "It may pass over a job that another call has locked." The programs share their tables, so that is any job. */
+  readonly locksJobs?: boolean
   /** "If that frees too little, the job finishes with `isResultDropped`." */
   readonly dropsResults?: boolean
 }
@@ -134,7 +136,16 @@ export class Model {
 
   // Changes
 
-  add (plan: Plan, seenId = 0): { id: number, isNew: boolean } {
+  /** @param mayBeNewer  whether another put may have come between this one and its retry, which must not replace it */
+  add (plan: Plan, seenId = 0, mayBeNewer = (_: Plan) => false): { id: number, isNew: boolean } {
+    const { debounceId, ...undebounced } = plan
+    const isRival = (other: Plan): boolean => other.topic === plan.topic && other.debounceId === debounceId
+    if (
+      debounceId !== undefined && this.jobs.some(job => isRival(job.plan) && mayBeNewer(job.plan)) &&
+      this.choose([false, true])!
+    ) {
+      return { id: this.idOf(Object.assign(this.insert(undebounced), { state: 'cancelled' }), seenId), isNew: true }
+    }
     const holder = this.holderOf(plan.topic, plan.uniqueId)
     return { id: this.idOf(holder ?? this.insert(plan), seenId), isNew: holder === undefined }
   }
@@ -163,14 +174,13 @@ export class Model {
     return job
   }
 
-  /** @param mayPassOver  whether the claim need not take the first jobs, or any */
   claim (
     topic: string,
     count: number,
     token: string,
-    seen: readonly Named[] | undefined,
-    mayPassOver: boolean
+    seen: readonly Named[] | undefined
   ): object[] {
+    const mayPassOver = this.#freedoms.locksJobs === true
     const claimed: object[] = []
     while (claimed.length < count && !this.paused.includes(topic)) {
       const wanted = seen?.[claimed.length]

@@ -51,7 +51,7 @@ const stepsPerClient = 8
 const programMsMax = 100_000
 let programs = 0
 
-export const isFullSeed = (seed: number): boolean => seed % 5 === 0
+export const isFullSeed = (seed: number): boolean => seed % 10 === 0
 
 export async function runProgram (
   seed: number,
@@ -65,6 +65,9 @@ export async function runProgram (
   const program: Program = {
     ...given,
     ...traits,
+    effectOfFailure: site.commitsLate === true || (traits.isFull && site.repeatsRefused === true)
+      ? 'unknown'
+      : 'optional',
     history,
     plans: new Plans(name, dice, traits),
     ids: new Set(),
@@ -74,10 +77,14 @@ export async function runProgram (
   }
   await using scope = new Scope()
   const processes: Process[] = []
+  // One queue has no proxy, which would double the cost of its requests. It ends the remaining jobs.
+  const direct = dice.below(2)
   for (const latencyMs of [0, dice.pick([0, 0, 2]), dice.pick([0, 5, 20])]) {
-    const link = Object.assign(new Link(site.commitsLate !== true), { latencyMs })
+    const link = processes.length === direct
+      ? undefined
+      : Object.assign(new Link(site.commitsLate !== true), { latencyMs })
     const storage = await site.storage({ name, link, scope, isFull: traits.isFull })
-    const noteSeen = recordUnseenClaims(storage, `q${processes.length}`, program)
+    const noteSeen = recordUnseenClaims(storage, link, `q${processes.length}`, program)
     processes.push({ queue: new library.JobQueue({ storage }), link, reserved: [], noteSeen })
     if (!storage.isShared) break
   }
@@ -96,7 +103,7 @@ export async function runProgram (
     sleep(programMsMax, 'the program hangs', { signal: program.ending.signal }).catch(() => undefined)
   ])
   program.ending.abort('abandoned wait')
-  const freedoms = { cancelsInSteps: site.cancelsInSteps === true, dropsResults: traits.isFull }
+  const freedoms = { ...site.freedoms, dropsResults: traits.isFull }
   return check(history, freedoms, program.tickMs) ??
     (problem === undefined ? undefined : { summary: problem, details: history.lines() })
 }
@@ -109,19 +116,20 @@ async function act (clients: readonly Client[], dice: Dice): Promise<void> {
   const poll: Action = async client => await client.dice.pick(polls)(client)
   const first = dice.pick([put, putFlow])
   const actions = [first, work, work, poll, ...changes.filter(() => dice.chance(0.45)).flat()].filter(exists)
-  const faultChance = dice.pick([0, 0.05, 0.12])
+  const faultChance = dice.pick([0, 0.1, 0.2])
   await Promise.all(clients.map(async (client, index) => {
     const own = client.dice
     client.faultChance = faultChance
     for (let step = 0; step < stepsPerClient; step++) {
       // What a step finds depends on timing, which must not change the later steps.
       client.dice = own.fork()
-      await (client === clients.at(-1) ? poll : step + index === 0 ? first : own.pick(actions))(client)
+      const choices = step > 0 ? actions : index === 0 ? [first] : [first, work]
+      await (client === clients.at(-1) ? (step === 0 ? stats : poll) : own.pick(choices))(client)
       if (own.chance(0.5)) await nextTurn()
     }
     client.faultChance = 0
   }))
-  for (const { process } of clients) process.link.fault = undefined
+  for (const { process: { link } } of clients) if (link !== undefined) link.fault = undefined
 }
 
 async function kickBuried (client: Client): Promise<void> {
@@ -131,7 +139,7 @@ async function kickBuried (client: Client): Promise<void> {
 
 /** @returns a problem that the history does not show */
 async function drain (clients: readonly Client[]): Promise<string | undefined> {
-  const client = clients[0]!
+  const client = clients.find(({ process }) => process.link === undefined) ?? clients[0]!
   const { plans, history, hasControl, ids, waits } = client.program
   const has = (text: string): boolean => history.calls.some(call => call.text.startsWith(text))
   const complete = async (worker: Client): Promise<void> => {

@@ -12,6 +12,7 @@ import { MySQLServer } from '../mysql-server.ts'
 import { RedisServer } from '../redis-server.ts'
 import type { Dice } from './dice.ts'
 import { Link, listen } from './link.ts'
+import type { Freedoms } from './model.ts'
 
 export type Library = typeof Jobs
 
@@ -27,7 +28,7 @@ export class Scope extends AsyncDisposableStack {
 interface Access {
   /** The program's name, which no other program has. */
   readonly name: string
-  readonly link: Link
+  readonly link: Link | undefined
   readonly isFull: boolean
   readonly scope: Scope
 }
@@ -36,19 +37,21 @@ export interface Site {
   readonly storage: (access: Access) => Promise<Jobs.JobStorage>
   /** Makes a server full for a while. Without it, each program has a small storage and fills that itself. */
   readonly squeeze?: (dice: Dice) => Promise<void>
-  /** "A storage may cancel in several steps." */
-  readonly cancelsInSteps?: boolean
+  readonly freedoms?: Freedoms
   /** "A failed call may still have taken effect", here even after its connection has closed. */
   readonly commitsLate?: boolean
-  /** "A claim may pass over a job that another call has locked." */
-  readonly locksJobs?: boolean
-  /** "A database that has no space left for a change may reject any change with `QUEUE_FULL`." */
+  /** Whether the storage repeats a refused call until its timeout, which is therefore short while it is full. */
+  readonly repeatsRefused?: boolean
+  /** "If a storage repeats a claim, it may first release the jobs of the lost attempt." */
+  readonly repeatsClaims?: boolean
+  /** "A database that has no space left for its own pages may reject any call with `QUEUE_FULL`." */
   readonly lacksReserve?: boolean
 }
 
 type Start = (scope: Scope, library: Library, root: string) => Promise<Site>
 
 const timeout = '60s'
+const refusalMs = 1200
 const smallBytes = 512 * 1024
 
 const memory: Start = async (_, { MemoryStorage }) => ({
@@ -73,8 +76,9 @@ const redis: Start = async (scope, { RedisStorage }) => {
   await server.call('CONFIG', 'SET', 'appendonly', 'no')
   return {
     storage: async access => {
-      const address = await proxied(access, { host: '127.0.0.1', port: server.port })
-      return new RedisStorage({ url: `redis://${address}`, prefix: access.name, timeout })
+      const target = { host: '127.0.0.1', port: server.port }
+      const url = access.link === undefined ? server.url : `redis://${await proxied(access, target)}`
+      return new RedisStorage({ url, prefix: access.name, timeout })
     },
     // The limit lies so close to the use that calls cross it halfway.
     squeeze: async dice => {
@@ -88,39 +92,48 @@ const redis: Start = async (scope, { RedisStorage }) => {
 
 const mysql: Start = async (scope, { MySQLStorage }) => {
   // All tables share one file that cannot grow.
-  const { socket, database } = await MySQLServer.start(scope, [
+  const { socket, database, url: directUrl } = await MySQLServer.start(scope, [
     '--innodb-file-per-table=0',
     '--innodb-data-file-path=ibdata1:48M',
     '--innodb-undo-tablespaces=2',
     '--innodb-flush-log-at-trx-commit=0',
     '--skip-innodb-doublewrite',
+    '--skip-name-resolve',
     '--max-connections=1000'
   ])
-  const fill = async (table: string, rows: number): Promise<void> => {
-    await database.run(`CREATE TABLE IF NOT EXISTS ${table} (bytes BLOB)`)
-    for (let left = rows; left > 0; left--) {
-      await database.runOnce(`INSERT INTO ${table} SELECT REPEAT('x', 7000) FROM seq_1_to_20`)
+  const fill = async (table: string): Promise<void> => {
+    const sql = `INSERT INTO ${table} SELECT REPEAT('x', 7000) FROM seq_1_to_20`
+    try {
+      for (let left = 1000; left > 0; left--) await database.runOnce(sql)
+    } catch (error) {
+      if ((error as Jobs.RingMQError).code !== 'QUEUE_FULL') throw error
     }
   }
+  const spare = 'CREATE OR REPLACE TABLE spare (bytes BLOB)'
+  await database.run('CREATE TABLE ballast (bytes BLOB)')
+  await database.run(`${spare} SELECT REPEAT('x', 7000) AS bytes FROM seq_1_to_1400`)
+  let filling: Promise<void> | undefined
   return {
-    locksJobs: true,
+    freedoms: { locksJobs: true },
+    repeatsRefused: true,
     lacksReserve: true,
-    storage: async access =>
-      new MySQLStorage({ url: `mysql://root@${await proxied(access, { path: socket })}/test`, timeout }),
+    storage: async access => {
+      const url = access.link === undefined ? directUrl : `mysql://root@${await proxied(access, { path: socket })}/test`
+      return new MySQLStorage({ url, timeout: access.isFull ? refusalMs : timeout })
+    },
     squeeze: async () => {
-      await fill('ballast', 1000).catch((error: Jobs.RingMQError) => {
-        if (error.code !== 'QUEUE_FULL') throw error
-      })
-      await sleep(3000)
-      await database.run('DROP TABLE IF EXISTS ballast')
-      await sleep(500)
+      await (filling ??= fill('ballast'))
+      await fill('spare')
+      await sleep(2500)
+      await database.run(spare)
+      await sleep(1500)
     }
   }
 }
 
 const brokers: Start = async (scope, { BrokerStorage, JobQueue }, root) => {
   const network = await openNetwork('plain', 3)
-  const links = new Map<string, Link>()
+  const links = new Map<string, Link | undefined>()
   // A broker tells all clients the same port, so the client id in the first request selects the link.
   const proxies = await Promise.all(
     network.places.map(async ({ host, clientPort: port }) =>
@@ -151,14 +164,15 @@ const brokers: Start = async (scope, { BrokerStorage, JobQueue }, root) => {
   await scope.use(new JobQueue({ storage: new BrokerStorage(options) })).start()
   let clients = 0
   return {
-    cancelsInSteps: true,
+    freedoms: { cancelsInSteps: true },
+    repeatsClaims: true,
+    repeatsRefused: true,
     commitsLate: true,
     storage: async ({ link, isFull, scope }) => {
       const clientId = `queue-${++clients}`
       links.set(clientId, link)
       scope.teardown(() => links.delete(clientId))
-      // The client repeats a refused put until its timeout.
-      return new BrokerStorage({ ...options, clientId, ...isFull && { timeoutMs: 1500 } })
+      return new BrokerStorage({ ...options, clientId, ...isFull && { timeoutMs: refusalMs } })
     },
     // Brokers refuse jobs below 64 MiB, and measure the space once a second.
     squeeze: async () => {
@@ -173,7 +187,7 @@ const brokers: Start = async (scope, { BrokerStorage, JobQueue }, root) => {
 export const sites = { memory, sqlite, redis, mysql, brokers }
 
 async function proxied ({ link, scope }: Access, target: NetConnectOpts): Promise<string> {
-  const { server, port } = await listen(socket => link.join(socket, target))
+  const { server, port } = await listen(socket => link!.join(socket, target))
   scope.teardown(() => server.close())
   return `127.0.0.1:${port}`
 }

@@ -5,8 +5,11 @@
 import type { JobStorage, RingMQError, StoredJob } from '../../../src/jobs/index.ts'
 import type { Program } from './client.ts'
 import type { Call } from './history.ts'
-import type { Model, Named } from './model.ts'
+import type { Link } from './link.ts'
+import type { Model, Named, Outcome } from './model.ts'
 import { nameIn } from './plans.ts'
+
+const givenBack: Outcome = { to: 'waiting', delay: 'none', isPostponed: true }
 
 export const claimedOf = ({ id, body, attempts }: StoredJob): Named & { attempts: number } => ({
   id,
@@ -14,12 +17,10 @@ export const claimedOf = ({ id, body, attempts }: StoredJob): Named & { attempts
   attempts
 })
 
-export const mayPassOver = ({ site, history }: Program, call: Call): boolean =>
-  site.locksJobs === true && history.isContended(call)
-
 /** @returns a function that must be told of each job that reaches a worker, which records that claim itself */
 export function recordUnseenClaims (
   storage: JobStorage,
+  link: Link | undefined,
   client: string,
   program: Program
 ): (id: number, token: string) => void {
@@ -29,23 +30,31 @@ export function recordUnseenClaims (
   const failed = (call: Call, error: RingMQError): never => {
     history.end(
       call,
-      error.code !== 'UNAVAILABLE' ? 'none' : site.commitsLate === true ? 'unknown' : 'optional',
+      error.code !== 'UNAVAILABLE' ? 'none' : program.effectOfFailure,
       error.code
     )
     throw error
   }
 
   storage.claim = async (topics, count, realToken, waiting) => {
-    const start = history.next()
+    const [start, closes] = [history.next(), link?.closes]
     const topic = plans.topics.find(topic => plans.real(topic) === topics[0])!
     const record = (count: number, seen?: Named[]): { call: Call, token: string } => {
       const token = plans.name('t')
-      const step = (model: Model): unknown => model.claim(topic, count, token, seen, mayPassOver(program, call))
+      const step = (model: Model): unknown => model.claim(topic, count, token, seen)
       const call = history.begin({ client, text: `claim ${topic} ${count} as ${token}`, isRead: false, step }, start)
       history.end(call, 'certain', seen)
       return { call, token }
     }
     const jobs = await claim(topics, count, realToken, waiting).catch(error => failed(record(count).call, error))
+    if (site.repeatsClaims === true && link?.closes !== closes) {
+      const { call, token } = record(count)
+      const step = (model: Model): void => {
+        while (model.finish(model.held(token), givenBack) === 'ok');
+      }
+      call.after = { ...call, effect: 'optional' }
+      Object.assign(call, { text: `${call.text}, and give back`, step })
+    }
     for (const job of jobs) unseen.set(`${job.id} ${realToken}`, record(1, [claimedOf(job)]))
     return jobs
   }
@@ -53,8 +62,7 @@ export function recordUnseenClaims (
   storage.finish = async (job, realToken, outcome) => {
     const token = unseen.get(`${job.id} ${realToken}`)?.token
     if (token === undefined || outcome.to !== 'ready') return await finish(job, realToken, outcome)
-    const step = (model: Model): unknown =>
-      model.finish(model.held(token), { to: 'waiting', delay: 'none', isPostponed: true })
+    const step = (model: Model): unknown => model.finish(model.held(token), givenBack)
     const call = history.begin({ client, text: `give back #${job.id} ${token}`, isRead: false, step })
     const isDone = await finish(job, realToken, outcome).catch(error => failed(call, error))
     history.end(call, 'certain', isDone ? 'ok' : 'NOT_RESERVED')

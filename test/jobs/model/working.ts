@@ -7,10 +7,10 @@ import { type Call, shown } from './history.ts'
 import type { Named, Outcome } from './model.ts'
 import { children, stats } from './observing.ts'
 import { delays } from './plans.ts'
-import { claimedOf, mayPassOver } from './unseen-claims.ts'
+import { claimedOf } from './unseen-claims.ts'
 
 /** A task that gets no job within this time is stopped. Either outcome is correct. */
-const idleMs = 300
+const idleMs = 500
 
 export async function reserve (
   client: Client,
@@ -28,7 +28,7 @@ export async function reserve (
       client.process.noteSeen(client.learn(job.id), job.token)
     }
     return jobs.map(claimedOf)
-  }, (model, seen, call) => model.claim(topic, count, token, seen, mayPassOver(client.program, call)))
+  }, (model, seen) => model.claim(topic, count, token, seen))
   // The failed claim has its own record.
   if (client.last.effect !== 'certain') client.last.effect = 'none'
 }
@@ -81,7 +81,7 @@ export async function runTask (client: Client, topic = client.anyTopic()): Promi
     history.begin({ client: client.name, text, isRead: false, step })
   const claim: Call = begin(
     `task ${topic} as ${token}`,
-    model => model.claim(topic, 1, token, claim.seen as Named[] | undefined, mayPassOver(client.program, claim))
+    model => model.claim(topic, 1, token, claim.seen as Named[] | undefined)
   )
   const stopping = Promise.withResolvers<void>()
   let end: Call | undefined
