@@ -2,7 +2,11 @@ import neostandard, { plugins } from 'neostandard'
 
 export default [
   // dprint decides the layout.
-  ...neostandard({ ts: true, noStyle: true, ignores: ['dist', 'data', 'node_modules', '.tap', '.peers', 'bench/out'] }),
+  ...neostandard({
+    ts: true,
+    noStyle: true,
+    ignores: ['**/dist', 'data', 'node_modules', '.tap', '.peers', 'bench/out']
+  }),
   // An `as const` object and a type of the same name stand in for an enum.
   { rules: { 'no-console': 'off', '@typescript-eslint/no-redeclare': 'off' } },
   {

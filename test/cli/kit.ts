@@ -86,6 +86,11 @@ export function startRingmq (
     env,
     descriptors === undefined ? undefined : `ulimit -n ${descriptors}; exec "$0" "$@"`
   )
+  return follow(child)
+}
+
+/** Collects the output of any process that was just started. */
+export function follow (child: ChildProcess): Running {
   let [stdout, stderr] = ['', '']
   child.stdout!.setEncoding('utf8').on('data', (chunk: string) => {
     stdout += chunk

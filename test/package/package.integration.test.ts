@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { temporaryFolder } from '../broker/kit.ts'
 import { environment, npm, root, run, withoutNode22 } from './kit.ts'
+import { installNestExample, testNestExample } from './nestjs.ts'
 import { testOnNode22 } from './node-22/suite.ts'
 
 /** An empty project with the package in it. */
@@ -32,6 +33,9 @@ await npm(sources, 'pack', '--pack-destination', folder)
 const packed = join(folder, readdirSync(folder).find(name => name.endsWith('.tgz'))!)
 const app = join(folder, 'app')
 await install(app, packed)
+// Its packages are downloaded while the other tests run. The last test reports a failure.
+const nestExample = withoutNode22 === undefined ? installNestExample(join(folder, 'nestjs'), packed) : undefined
+nestExample?.catch(() => {})
 
 /** Runs a file of the app. @returns its exit code and what it said */
 async function program (
@@ -286,4 +290,8 @@ t.test('npm installs it from git, with nothing but the tools and libraries of th
   })
   t.match(stdout, /^\d+\.\d+\.\d+\n$/)
   t.match(readFileSync(join(folder, 'from-git/node_modules/ringmq/dist/ui/index.html'), 'utf8'), /console\.js/)
+})
+
+t.test('the NestJS example', { skip: withoutNode22, timeout: 600_000 }, async t => {
+  await testNestExample(t, await nestExample!)
 })
