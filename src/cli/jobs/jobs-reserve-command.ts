@@ -1,6 +1,7 @@
 /** `jobs reserve` reserves jobs as a worker does, prints them, and then finishes them as --then says. */
 import { cryptoRandom, uint53 } from '../../base/prng.ts'
 import { type ClaimedJob, JobClient, type JobToFinish } from '../../client/jobs/job-client.ts'
+import { whyUnchanged } from '../../client/jobs/unchanged-job.ts'
 import type { Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { checkTubes, type JobsFlags, parseJobSpan, parseReport } from './job-arguments.ts'
@@ -113,10 +114,13 @@ async function finish (
 ): Promise<void> {
   const responses = await client.finish(jobs.map(({ id }) => ({ id, ...change })))
   const late = jobs.filter((_job, i) => !responses[i]!.isDone).map(({ id }) => id)
-  if (late.length > 0) {
-    throw new CliError(
-      `the time to run expired before the output was read; other workers can get the same jobs: ${late.join(' ')}`,
-      exitCode.timedOut
-    )
-  }
+  if (late.length === 0) return
+  const first = await client.find(late[0]!)
+  const cause = first === undefined || first.outcome === 'cancelled'
+    ? `${whyUnchanged(late[0]!, first, change.token)}; the outcome of these jobs was discarded`
+    : 'the time to run expired before the output was read; other workers can get the same jobs'
+  throw new CliError(
+    `${cause}: ${late.join(' ')}`,
+    first?.outcome === 'cancelled' ? exitCode.rejected : exitCode.timedOut
+  )
 }

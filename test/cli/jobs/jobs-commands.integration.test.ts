@@ -97,7 +97,7 @@ t.test('a pause ends by itself, or at once', async t => {
   await put('paused', 'x')
   t.match(await run('pause', 'paused', '5m'), {
     code: 0,
-    stdout: /^tube paused is paused until \d{4}-.*Z \(in 5m\); end this with: .*jobs pause paused 0 --broker/
+    stdout: /^tube paused is paused until \d{4}-.*Z \(in 5m\); end this with: .*jobs resume paused --broker/
   })
   t.match((await run('stats', 'paused')).stdout, /│ \d{4}-.*Z \(in .*m.*\) │/)
   t.match(await start(['reserve', 'paused', '--wait-timeout', '0']), { code: 6, stderr: 'ringmq: no job is ready\n' })
@@ -231,7 +231,7 @@ t.test('wrong words are explained', async t => {
   for (const [args, stderr, code = 2] of cases) {
     t.match(await run(...args), { code, stdout: '', stderr }, args.join(' '))
   }
-  for (const args of [['put'], ['reserve'], ['peek'], ['kick'], ['delete'], ['pause', 'x']]) {
+  for (const args of [['put'], ['reserve'], ['peek'], ['kick'], ['delete'], ['pause']]) {
     t.equal((await run(...args)).code, 2, args.join(' '))
   }
   const written = t.capture(process.stderr, 'write')
@@ -329,7 +329,7 @@ t.test('limits are changed one by one, and stats names the one that holds jobs b
   t.match(await run('limit', 'mail', '--attempts', '3'), {
     stdout: 'tube mail is limited to: key concurrency 1, rate 100/1s, attempts 3\n'
   })
-  t.match(await run('limit', 'mail', '--rate', '5/1h'), { code: 2, stderr: /up to a minute/ })
+  t.match(await run('limit', 'mail', '--rate', '5/25h'), { code: 2, stderr: /up to a day/ })
   t.match(await run('limit', 'mail', '--rate', '0', '--burst', '5'), { code: 2, stderr: /--burst needs --rate/ })
   t.match(await run('limit', 'mail', '--attempts', '65536'), { code: 2, stderr: /--attempts.* up to 65535/ })
   await run('limit', 'mail', '--rate', '0')

@@ -383,6 +383,47 @@ t.test('a flow runs within limits, and its results are read', async t => {
   await ok('PUT /tubes/resize/limits', {})
 })
 
+t.test('a job is found and cancelled, and its worker is told', async t => {
+  const byKey = `/tubes/films/own-ids/${segmentOf(nasty)}`
+  for (const keep of ['0', '1h']) {
+    const { id } = await ok(`POST /tubes/films/jobs?keep=${keep}&ownId=${encodeURIComponent(nasty)}`, 'cut')
+    const { items: [{ token }] } = await ok('POST /tubes/films/reserve')
+    t.match((await api(`POST /jobs/${id}/delete`)).json, { status: 409, detail: `POST /jobs/${id}/cancel` })
+    t.same([await ok(`GET ${byKey}`), await ok(`POST ${byKey}/cancel`)], [{ id }, { id }])
+    for (const request of [`POST /jobs/${id}/touch`, `PUT /jobs/${id}/progress`, `PUT /jobs/${id}/result`]) {
+      const refusal = keep === '0' ? { status: 404 } : { status: 409, code: 'CANCELLED' }
+      t.match((await api(`${request}?token=${token}`, 'x')).json, { ...refusal, detail: /was cancelled/ }, request)
+    }
+    t.equal((await api(`POST /jobs/${id}/cancel`)).json.code, keep === '0' ? 'NOT_FOUND' : 'FINISHED')
+    t.same([(await api(`GET ${byKey}`)).status, (await api(`GET /jobs/${id}/result`)).status], [404, 404])
+  }
+})
+
+t.test('jobs are paused, debounced and searched, and keep a stack trace', async t => {
+  await ok('POST /tubes/index/pause')
+  await ok('PUT /tubes/index/limits', { rate: 9, per: '1d' })
+  t.has(await ok('GET /tubes/index'), { isPauseEndless: true, limits: { perMs: 86_400_000, isStrict: true } })
+  for (const body of ['draft 1', 'draft 2']) await ok('POST /tubes/index/jobs?debounceId=page&keepFailed=1h', body)
+  t.match(await ok('GET /tubes/index/search?text=DRAFT'), {
+    items: { length: 1, 0: { body: { text: 'draft 2' }, debounceId: 'page', keepFailedMs: 3_600_000 } },
+    cursor: null
+  })
+  t.same((await ok('POST /tubes/index/reserve')).items, [])
+  await ok('POST /tubes/index/resume')
+  const { items: [{ id, token }] } = await ok('POST /tubes/index/reserve')
+  await ok(`POST /jobs/${id}/bury?token=${token}&error=broken`, '€'.repeat(9000))
+  t.equal((await ok(`GET /jobs/${id}`)).stack, '€'.repeat(1365))
+  for (const query of ['debounceId=a&ownId=a', 'keepFailed=0']) {
+    t.equal((await api(`POST /tubes/index/jobs?${query}`, 'x')).status, 400, query)
+  }
+
+  await ok('POST /flows', { tube: 'index', body: 'root', keepFailed: '1d', children: [{ tube: 'leaf' }] })
+  t.has((await ok('GET /tubes/leaf/jobs')).items, [{ keepFailedMs: 86_400_000 }])
+  for (const [state, count] of [['blocked', 1], ['delayed', 0]]) {
+    t.equal((await ok(`GET /tubes/index/search?text=root&state=${state}`)).items.length, count)
+  }
+})
+
 t.test('bodies, progress, results and messages stay as typed', async t => {
   const typed = '{"id":1541815603606036481,"price":1.0,"10":-0,"2":1E3}'
   const json = `"json":${typed}`

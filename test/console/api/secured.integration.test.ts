@@ -33,6 +33,11 @@ t.test('a user gets what the ACLs allow, and learns which right is missing', asy
     'GET /groups/g': 'Describe Group g',
     'POST /tubes/mail/jobs': 'Write Topic :tube:mail',
     'PUT /tubes/mail/limits': 'Alter Topic :tube:mail',
+    'POST /tubes/mail/pause': 'Alter Topic :tube:mail',
+    'POST /tubes/mail/resume': 'Alter Topic :tube:mail',
+    'GET /tubes/mail/search?text=a': 'Read Topic :tube:mail',
+    'GET /tubes/mail/own-ids/a': 'Describe Topic :tube:mail',
+    'POST /tubes/mail/own-ids/a/cancel': 'Delete Topic :tube:mail',
     'GET /brokers': 'Describe Cluster kafka-cluster',
     'GET /users': 'Describe Cluster kafka-cluster'
   }
@@ -44,6 +49,22 @@ t.test('a user gets what the ACLs allow, and learns which right is missing', asy
   t.equal((await api('DELETE /acls')).status, 400)
   t.match(await ok('DELETE /acls?principal=User:a/b'), { acls: [right] })
   await ok('DELETE /users/a%2Fb')
+})
+
+t.test('cancelling a job needs Delete on its tube', async t => {
+  const { id } = await ok('POST /tubes/films/jobs?ownId=cut', 'x')
+  await ok('PUT /users/editor', { password: 'a long password' })
+  const user = apiOf(address, { ca: folder.ca, auth: 'editor:a long password' })
+  const right = { principal: 'User:editor', resourceType: 'Topic', resourceName: ':tube:films' }
+  await until(async () => (await user(`POST /jobs/${id}/cancel`)).status === 404)
+  await ok('POST /acls', { acls: [{ ...right, operation: 'Read' }] })
+  await until(async () => (await user(`GET /jobs/${id}`)).status === 200)
+  t.has((await user(`POST /jobs/${id}/cancel`)).json, { status: 403, missingRight: { operation: 'Delete' } })
+  t.has(await ok(`GET /jobs/${id}`), { state: 'ready' })
+  await ok('DELETE /acls?principal=User:editor')
+  await ok('POST /acls', { acls: [{ ...right, operation: 'Delete' }] })
+  await until(async () => (await user('POST /tubes/films/own-ids/cut/cancel')).status === 200)
+  t.equal((await api(`GET /jobs/${id}`)).status, 404)
 })
 
 t.test('a release of slots is audited', async t => {

@@ -167,6 +167,38 @@ const tasks: Record<string, Task> = {
     t.equal(await tab.page.getByRole('status').innerText(), 'Released 1 slot.')
   },
 
+  async 'searches for a job, reads its stack trace, cancels it while it runs, and pauses its tube' (t, { tab, queue }) {
+    const id = await queue.put('films', '{"film":1541815603606036481,"speed":1.0}', { uniqueId: 'cut/7', keep: '1h' })
+    await queue.put('films', 'trailer')
+    const reserve = async () => (await queue.reserve('films', { timeout: '90s' }))!
+    await queue.release(await reserve(), { error: new Error(hostile('codec')) })
+    const running = await reserve()
+    await tab.go('Jobs', 'films')
+    await tab.control('trailer').waitFor()
+    await tab.page.getByLabel('Contains').fill('CODEC')
+    await tab.control('Search').click()
+    await tab.control('trailer').waitFor({ state: 'detached' })
+    await tab.control(`Cancel job ${id}`).waitFor()
+
+    await tab.control('Find by idempotency key').click()
+    await tab.fill({ 'Idempotency key': 'cut/7' })
+    await tab.submit('Find')
+    const drawer = tab.page.getByRole('dialog')
+    await checkText(t, drawer.getByRole('group', { name: 'Stack trace' }), shown('codec'), 'tasks.integration.test.ts')
+    await checkText(t, drawer, '1541815603606036481', '1.0')
+    await tab.control(`Cancel job ${id}`, drawer).click()
+    await tab.submit('Cancel job')
+    t.equal((await queue.status(id)).state, 'cancelled')
+    await t.rejects(queue.touch(running))
+
+    for (const verb of ['Pause', 'Resume']) {
+      await tab.control(verb).click()
+      await tab.submit(verb)
+      t.equal(await queue.isPaused('films'), verb === 'Pause')
+    }
+    await tab.control('Put job').click()
+  },
+
   async 'kicks a job' (t, { tab, queue, buryJob }) {
     const [kept, kicked] = [await buryJob('thumbnails', 'rug.heic'), await buryJob('thumbnails', 'lamp.heic')]
     await tab.go('Jobs', 'thumbnails', `Kick job ${kicked}`)

@@ -406,8 +406,8 @@ export const changeJob = endpoint({
   summary: 'Finish, release, bury, touch, kick, delete or cancel a job',
   description:
     '`finish`, `release` and `touch` need the token of the reservation, as does any change of a reserved job ' +
-    'except `cancel`. A worker whose job was cancelled gets a 409 with the code `CANCELLED`. With `error`, the body ' +
-    'is its stack trace, of which the broker keeps 4 KiB.',
+    'except `cancel`. A worker whose job was cancelled gets a 409 with the code `CANCELLED`, or a 404 if the job ' +
+    'is not kept. With `error`, the body is its stack trace, of which the broker keeps 4 KiB.',
   right: 'Read on the tube with a token; otherwise Alter, or Delete to delete or cancel',
   params: { ...ofJob, action: v.picklist(['finish', 'release', 'bury', 'touch', 'kick', 'delete', 'cancel']) },
   query: {

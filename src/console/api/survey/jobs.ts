@@ -16,7 +16,7 @@ export async function hasQueue (door: Door): Promise<boolean> {
 }
 
 export const unknownJob = (id: number, right = 'Read'): Error =>
-  notFound(`there is no job ${id}: it has ended and is not kept, or you lack ${right} on its tube`)
+  notFound(`there is no job ${id}: it was cancelled or has finished, and is not kept; or you lack ${right} on its tube`)
 
 export async function requireJob (door: Door, id: number): Promise<SeenJob> {
   const job = await hasQueue(door) ? await door.jobs.find(id) : undefined
@@ -29,6 +29,7 @@ export async function changeJob (door: Door, change: JobToFinish): Promise<void>
   const [result] = await door.jobs.finish([change])
   if (result!.isDone) return
   const job = await requireJob(door, id)
+  if (token !== 0 && job.outcome === 'cancelled') throw conflict('CANCELLED', `job ${id} was cancelled`)
   if (token === 0) await explainDenial(door, to === 'deleted' ? 'Delete' : 'Alter', 'tube', job.tube)
   const needsCancel = token === 0 && to === 'deleted' && job.state === 'reserved'
   const advice = needsCancel ? `; stop it with POST /jobs/${id}/cancel` : ''

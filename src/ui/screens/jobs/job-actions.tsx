@@ -65,8 +65,8 @@ export function JobActions ({ job, isShort }: { job: Job, isShort?: boolean }): 
   const showsCancel = !isShort || state === 'reserved' || isInFlow(job)
   return <>
     {(state === 'buried' || state === 'delayed') && <Opener label={`Kick job ${id}`} dialog={kick}>Kick</Opener>}
-    {showsCancel && <EndJob job={job} action='cancel' />}
-    {state !== 'reserved' && !(isShort && showsCancel) && <EndJob job={job} action='delete' />}
+    {showsCancel && <EndJob job={job} action='cancel' isShort={isShort} />}
+    {state !== 'reserved' && !(isShort && showsCancel) && <EndJob job={job} action='delete' isShort={isShort} />}
   </>
 }
 
@@ -87,7 +87,7 @@ const endings = {
   }
 }
 
-function EndJob ({ job, action }: { job: Job, action: keyof typeof endings }): VNode {
+function EndJob ({ job, action, isShort }: { job: Job, action: keyof typeof endings, isShort?: boolean }): VNode {
   const { id, tube, body } = job
   const { verb, past, effect, relatives } = endings[action]
   const dialog = <Action
@@ -106,17 +106,17 @@ function EndJob ({ job, action }: { job: Job, action: keyof typeof endings }): V
     </Notice>}
     <BytesView label='Body' bytes={body} />
   </Action>
-  return <Opener kind='danger' label={`${verb} job ${id}`} dialog={dialog}>{verb}</Opener>
+  return <Opener kind='danger' label={`${verb} job ${id}`} dialog={dialog}>{isShort ? verb : `${verb} job`}</Opener>
 }
 
-export function FindJob ({ tube }: { tube: string }): VNode {
+export function FindJob ({ tube, hrefOf }: { tube: string, hrefOf: (id: number) => string }): VNode {
   return <Action
     title={`Find a job of ${tube}`}
     submit='Find'
     needs={onTube('Read', tube)}
     call={({ ownId }) => api('GET /tubes/:tube/own-ids/:ownId', { tube, ownId: ownId! })}
     done={({ id }) => `Found job ${id}.`}
-    next={(_values, { id }) => `${link('jobs', tube)}?job=${id}`}>
+    next={(_values, { id }) => hrefOf(id)}>
     <Input name='ownId' label='Idempotency key' required hint='The uniqueId or --own-id that the job was put with.' />
   </Action>
 }

@@ -32,7 +32,7 @@ const emptyHints: Partial<Record<keyof typeof states, string>> = {
 }
 
 export function Jobs ({ tube, hasBuried }: { tube: string, hasBuried: boolean }): VNode {
-  const { query, change } = useAddress()
+  const { query, change, hrefWith } = useAddress()
   const state = Object.keys(states).find((state): state is Job['state'] => state !== 'all' && state === query.state)
   // Done jobs have no body that could be searched.
   const choose = (state: string): void =>
@@ -51,7 +51,7 @@ export function Jobs ({ tube, hasBuried }: { tube: string, hasBuried: boolean })
           <button type='submit' class='button'>
             <Icon name='search' />Search
           </button>
-          <Opener dialog={<FindJob tube={tube} />}>Find by idempotency key</Opener>
+          <Opener dialog={<FindJob tube={tube} hrefOf={job => hrefWith({ job })} />}>Find by idempotency key</Opener>
         </div>
       </Row>
     </AddressForm>
