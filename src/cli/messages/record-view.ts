@@ -10,7 +10,7 @@ import { hiddenTypeOf, hiddenValueAt } from '../../record/hidden-batch.ts'
 import { isControl } from '../../record/record-batch.ts'
 import { isMarker, markerOf } from '../../record/transaction-marker.ts'
 import { timeAsText } from '../log/batch-view.ts'
-import { type Content, messageAsJson } from '../terminal/output.ts'
+import { bytesAsText, contentAsText, messageAsJson } from '../terminal/output.ts'
 
 /** @param batch  a valid batch */
 export function recordLines (batch: Uint8Array): string[] {
@@ -20,17 +20,11 @@ export function recordLines (batch: Uint8Array): string[] {
     batch,
     reason => lines.push(`    cannot be read: ${reason}`)
   )) {
-    lines.push(`    ${offset}  ${timeAsText(timestamp < 0 ? null : timestamp)}  ${contentAsText(content)}`)
+    lines.push(
+      `    ${offset}  ${timeAsText(timestamp < 0 ? null : timestamp)}  ${contentAsText(content, storedAsText)}`
+    )
   }
   return lines
-}
-
-export function contentAsText ({ key, value, headers }: Content): string {
-  return [
-    `key ${bytesAsText(key)}`,
-    `value ${bytesAsText(value)}`,
-    ...headers.map(header => `header ${printable(JSON.stringify(header.key))} ${bytesAsText(header.value)}`)
-  ].join('  ')
 }
 
 /** @param batch  a valid batch */
@@ -66,11 +60,7 @@ function controlOf (batch: Uint8Array): object {
 }
 
 /** Formats bytes as quoted UTF-8, else as decoded MessagePack (which internal topics use), else as base64. */
-function bytesAsText (bytes: Uint8Array | null): string {
-  if (bytes === null) return 'null'
-  if (isUtf8(bytes)) return printable(JSON.stringify(Buffer.from(bytes).toString('utf8')))
-  const entry = decodeUntrusted(bytes)
-  return typeof entry === 'object' && entry !== null
-    ? printable(JSON.stringify(entry))
-    : `base64 ${Buffer.from(bytes).toString('base64')}`
+function storedAsText (bytes: Uint8Array | null): string {
+  const entry = bytes === null || isUtf8(bytes) ? undefined : decodeUntrusted(bytes)
+  return typeof entry === 'object' && entry !== null ? printable(JSON.stringify(entry)) : bytesAsText(bytes)
 }

@@ -37,6 +37,21 @@ export function contentAsJson ({ key, value, headers }: Content): object {
   }
 }
 
+/** Formats bytes as quoted UTF-8, or else as base64. */
+export function bytesAsText (bytes: Uint8Array | null): string {
+  if (bytes === null) return 'null'
+  const buffer = Buffer.from(bytes)
+  return isUtf8(buffer) ? printable(JSON.stringify(buffer.toString('utf8'))) : `base64 ${buffer.toString('base64')}`
+}
+
+export function contentAsText ({ key, value, headers }: Content, format = bytesAsText): string {
+  return [
+    `key ${format(key)}`,
+    `value ${format(value)}`,
+    ...headers.map(header => `header ${printable(JSON.stringify(header.key))} ${format(header.value)}`)
+  ].join('  ')
+}
+
 /** Prints what a command did. With --json the line goes to stderr, so that stdout has only JSON. */
 export function printResult ({ json }: { readonly json?: boolean }, text: string): void {
   if (json === true) printNote(text)
