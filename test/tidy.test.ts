@@ -167,6 +167,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/sasl/scram-keys.ts',
     'src/monitor/post.ts',
     'src/jobs/broker-storage.ts',
+    'src/jobs/mysql/debounces.ts',
     'src/jobs/schedules/rows.ts',
     'src/disk/folder-lock.ts',
     'src/discovery/membership.ts'

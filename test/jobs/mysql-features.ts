@@ -152,6 +152,20 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     t.same([await putting, await storage.counts()], [ids, new Map()])
   })
 
+  t.test('a cancellation does not wait for the rows of another flow', async t => {
+    await start(t)
+    const storage = await open(t)
+    const flow = [...[1, 2, 3, 4].map(() => ({ ...newJob('a'), parent: 4 })), newJob('a')]
+    const [root, locked] = [await storage.putFlow(flow, 'fail'), await storage.putFlow([newJob('a')], 'fail')]
+    await database.rows(`ANALYZE TABLE ${prefix}_jobs, ${prefix}_flows`)
+    await database.transact(async other => {
+      for (const name of ['jobs', 'flows']) {
+        await other.rows(`SELECT id FROM ${prefix}_${name} WHERE id = ? FOR UPDATE`, [locked])
+      }
+      await t.resolveMatch(storage.cancel(root), 'cancelled')
+    })
+  })
+
   t.test('a read that overlaps the end of a failed flow sees it before or after', async t => {
     await start(t)
     const detour = await Detour.open(t, server)
@@ -200,7 +214,7 @@ export function mysqlFeatures (t: Test, server: MySQLServer): void {
     t.match((await storage.counts()).get('a'), { ready: 2 })
   })
 
-  t.test('a user who cannot add control keeps the rest, and obeys pauses once another program has added it', async t => {
+  t.test('a user who cannot add control keeps the rest, and obeys pauses once it is added', async t => {
     await database.run('CREATE DATABASE limited')
     await database.run('CREATE USER limited@localhost')
     await database.run('GRANT SELECT, INSERT, UPDATE, DELETE ON limited.* TO limited@localhost')

@@ -37,8 +37,8 @@ const transientErrors: ReadonlySet<number> = new Set([
   2013, // a proxy has lost its connection to the server
   ...rejectionCodes
 ])
-/** The errors for a full disk and a full table. */
-const fullErrors: ReadonlySet<number> = new Set([1021, 1114])
+/** The errors for a full disk and a full table. InnoDB may report the latter as a failure to draw an id. */
+const fullErrors: ReadonlySet<number> = new Set([1021, 1114, 1467])
 
 type Work<T> = (session: Session, onCommit: () => void, isRetry: boolean) => Promise<T>
 

@@ -14,7 +14,7 @@ import { createHash } from 'node:crypto'
 import { systemClock } from '../../base/clock.ts'
 import { idsOf, type Session, type Value } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
-import { unblockStatement } from './moves.ts'
+import { deleteStatement, unblockStatement } from './moves.ts'
 import type { MySQLResults } from './results.ts'
 import { type MySQLTables, now } from './tables.ts'
 import { type NewJob, sweepJobsMax } from '../storage.ts'
@@ -92,9 +92,7 @@ export class MySQLDebounces {
         [used]
       )
     }
-    if (unused.length > 0) {
-      await session.run(`DELETE ${debounces} FROM ${debounces} FORCE INDEX (PRIMARY) WHERE name IN (?)`, [unused])
-    }
+    if (unused.length > 0) await session.run(...deleteStatement(debounces, ['name', 'job_id'], unused))
     if (cancelled.length > 0) await this.#results.store(session, cancelled, { state: 'cancelled' })
   }
 

@@ -10,7 +10,7 @@ import { idsOf, type Session } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import type { MySQLDebounces } from './debounces.ts'
 import { appliesToBlocked, endingOf } from '../flow-rules.ts'
-import { moveStatement, type Sql, unblockStatement } from './moves.ts'
+import { deleteStatement, moveStatement, type Sql, unblockStatement } from './moves.ts'
 import type { MySQLPuts } from './puts.ts'
 import type { Ending, MySQLResults } from './results.ts'
 import type { Kind, MySQLTables } from './tables.ts'
@@ -222,6 +222,6 @@ export class MySQLFlows {
     if ((await session.rows(`SELECT id ${ofFlow} AND ${isUnfinished} LIMIT 1`, [root])).length > 0) return
     // A delete by range would also lock the first row of the next flow.
     const ids = idsOf(await session.rows(`SELECT id ${ofFlow} AND state = 'finished'`, [root]))
-    await session.run(`DELETE ${flows} FROM ${flows} FORCE INDEX (PRIMARY) WHERE id IN (?)`, [ids])
+    await session.run(...deleteStatement(flows, ['id', 'root_id'], ids))
   }
 }

@@ -13,6 +13,18 @@ export const heldBy = (token: string | undefined): Sql =>
     ? ["state <> 'reserved'", []]
     : [`state = 'reserved' AND token = ? AND sort_key > ${now}`, [Buffer.from(token)]]
 
+/**
+ * Deletes rows by their primary key, and locks no others. If the statement needed only the key, the server would scan
+ * the whole index of a small table despite the hint, and deadlock with unrelated transactions.
+ *
+ * @param other  any other column, whose numbers are never negative
+ */
+export const deleteStatement = (
+  table: string,
+  [key, other]: readonly [string, string],
+  keys: readonly Value[]
+): Sql => [`DELETE ${table} FROM ${table} FORCE INDEX (PRIMARY) WHERE ${key} IN (?) AND ${other} >= 0`, [keys]]
+
 /** If the clock was set back, a job still waits no longer than its delay. */
 export const unblockStatement = ({ jobs }: MySQLTables, ids: readonly number[]): Sql => [
   `UPDATE ${jobs} FORCE INDEX (PRIMARY) SET state = IF(wait_ms > 0 AND sort_key > ${now}, 'delayed', 'ready'),

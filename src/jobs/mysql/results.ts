@@ -9,6 +9,7 @@
 import { resultsBytesMax, resultsMax } from '../bounds.ts'
 import type { Session } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
+import { deleteStatement } from './moves.ts'
 import { type MySQLTables, now } from './tables.ts'
 import { sweepJobsMax } from '../storage.ts'
 
@@ -79,7 +80,7 @@ export class MySQLResults {
       [result, Number(isDropped), error, result?.length ?? 0, ids, unneeded]
     )
     const bytes = expiring * (result?.length ?? 0)
-    await session.run(`DELETE ${jobs} FROM ${jobs} FORCE INDEX (PRIMARY) WHERE id IN (?)`, [ids])
+    await session.run(...deleteStatement(jobs, ['id', 'ttr_ms'], ids))
     if (released !== undefined) expiring = await this.#release(session, released)
     const added = { results: expiring - freed.results, bytes: bytes - freed.bytes }
     if (added.results !== 0 || added.bytes !== 0) await this.#count(session, ids[0]! % totalsSlots, added)
@@ -113,9 +114,7 @@ export class MySQLResults {
         freed.results++
         freed.bytes += Number(row['bytes'])
       }
-      if (ids.length > 0) {
-        await session.run(`DELETE ${results} FROM ${results} FORCE INDEX (PRIMARY) WHERE id IN (?)`, [ids])
-      }
+      if (ids.length > 0) await session.run(...deleteStatement(results, ['id', 'bytes'], ids))
       return ids.length
     }
     const expired = `FORCE INDEX (by_expiry) WHERE expires_ms <= ${now} ORDER BY expires_ms LIMIT ${sweepJobsMax}`

@@ -359,7 +359,7 @@ export class RedisStorage implements JobStorage {
 
 const topicsOf = (jobs: readonly NewJob[]): string[] => [...new Set(jobs.map(({ topic }) => topic))]
 
-/** In a cluster, each topic of a put succeeds or fails alone. A refusal would tell the caller that nothing was stored. */
+/** In a cluster, each topic of a put succeeds or fails alone. A refusal would imply that nothing was stored. */
 function failedPut (errors: readonly RingMQError[], storedTopics: readonly string[]): RingMQError {
   const cause = errors.find(({ code }) => code === 'UNAVAILABLE') ?? errors[0]!
   if (storedTopics.length === 0) return cause

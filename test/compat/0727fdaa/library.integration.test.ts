@@ -46,7 +46,8 @@ t.test('MySQL', { skip: withoutMySQL ?? false }, async t => {
     UPDATE ringmq_results SET ${add(shiftMs, 'kept_until_ms', 'expires_ms', 'released_ms')};
     UPDATE ringmq_schedules SET ${add(wholeHours(shiftMs), 'due_ms', 'since_ms')};`))
   const leftovers = async (): Promise<number> => (await server.database.rows('SELECT 1 FROM shared_debounces')).length
-  await t.test('beside the release', { skip: withoutRelease }, t => checkSharing(t, 'MySQLStorage', server.url, leftovers))
+  await t.test('beside the release', { skip: withoutRelease }, t =>
+    checkSharing(t, 'MySQLStorage', server.url, leftovers))
 })
 
 t.test('Redis', { skip: withoutRedis ?? false }, async t => {
@@ -59,5 +60,6 @@ t.test('Redis', { skip: withoutRedis ?? false }, async t => {
   }))
   const keys = ['debounced', 'successors', 'expiring', 'stacks', 'stackBytes'].map(name => `shared:{topic:a}:${name}`)
   const leftovers = async (): Promise<number> => Number((await server.call('EXISTS', ...keys)).slice(1))
-  await t.test('beside the release', { skip: withoutRelease }, t => checkSharing(t, 'RedisStorage', server.url, leftovers))
+  await t.test('beside the release', { skip: withoutRelease }, t =>
+    checkSharing(t, 'RedisStorage', server.url, leftovers))
 })

@@ -84,7 +84,7 @@ export function sharedFeatures (t: Test, start: (t: Test) => Promise<SharedSubje
     t.equal(await subject.leftovers(), 0)
   })
 
-  t.test('programs debounce, cancel and complete at once: a job of each id runs alone, and the last put runs', async t => {
+  t.test('programs debounce, cancel and complete at once: no runs overlap, and the last put runs', async t => {
     const subject = await start(t)
     const storages = await Promise.all([0, 1, 2, 3].map(async () => await subject.connect() as FullStorage))
     const names = ['x', 'y']
