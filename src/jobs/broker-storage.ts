@@ -2,7 +2,6 @@
  * Stores jobs in a cluster of brokers, where beanstalkd clients see the same jobs (docs/guides/jobs.md). The brokers
  * track delays and TTRs, and respond to a waiting worker as soon as a job is ready.
  */
-import { createHash } from 'node:crypto'
 import { clusterAt, type RingMQOptions } from '../client/cluster/cluster-options.ts'
 import type { Cluster, ClusterOptions } from '../client/cluster/cluster.ts'
 import { ClosedError } from '../client/errors/connection-error.ts'
@@ -13,6 +12,7 @@ import { countsOf, seen, stored, storedChild, storedLimits, storedStatus, tubeOf
 import { listedSchedule, scheduledJob, storedSchedule } from './schedules/broker-schedules.ts'
 import { warnOfNamesake } from './schedules/schedule.ts'
 import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from './storage-control.ts'
+import { BrokerTokens } from './broker-tokens.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -60,6 +60,7 @@ export class BrokerStorage implements JobStorage {
   /** Undefined if the cluster is lent. */
   #cluster: Cluster | undefined
   #jobs: JobClient | undefined
+  readonly #tokens = new BrokerTokens()
   readonly #finishes = new TurnBatch((jobs: JobToFinish[]) => this.#client(client => client.finish(jobs)))
   readonly #statuses = new TurnBatch((ids: number[]) => this.#read(client => client.statuses(ids)))
   readonly #children = new TurnBatch((ids: number[]) => this.#read(client => client.children(ids)))
@@ -141,20 +142,31 @@ export class BrokerStorage implements JobStorage {
     if (count === 0) return []
     const tubes = topics.map(tubeOf)
     const wait = waiting === undefined ? {} : { waitMs: Infinity, signal: waiting }
-    const options = { limit: count, token: numberOf(token), ...wait }
+    const options = { limit: count, token: this.#tokens.begin(token).number, ...wait }
     const waits = waiting !== undefined
     return (await this.#request(async client => await client.reserve(tubes, options), { waits })).map(stored)
   }
 
   async finish ({ id, topic }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
-    const number = token === undefined ? 0 : numberOf(token)
-    if (outcome.to !== 'deleted') return await this.#finish({ id, token: number, ...outcome }, topic)
-    const { result: value, isResultDropped: resultDropped, isLate } = outcome
-    return await this.#finish({ id, token: number, to: 'deleted', value, resultDropped, isLate }, topic)
+    const held = token === undefined ? undefined : this.#tokens.of(token)
+    const number = held?.number ?? 0
+    const job: JobToFinish = outcome.to === 'deleted'
+      ? {
+        id,
+        token: number,
+        to: 'deleted',
+        value: outcome.result,
+        resultDropped: outcome.isResultDropped,
+        isLate: outcome.isLate
+      }
+      : { id, token: number, ...outcome }
+    if (!await this.#finish(job, topic) || held?.ended.has(id) === true) return false
+    held?.ended.add(id)
+    return true
   }
 
   async extend ({ id, topic }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
-    return await this.#finish({ id, token: numberOf(token), to: 'extended', value: progress }, topic)
+    return await this.#finish({ id, token: this.#tokens.of(token).number, to: 'extended', value: progress }, topic)
   }
 
   async sweep (): Promise<number> {
@@ -314,21 +326,6 @@ export class BrokerStorage implements JobStorage {
       this.#calls.delete(call)
     }
   }
-}
-
-/** The numbers of recent tokens, because hashing the token again for each job of a claim is a tenth of a job's cost. */
-const numbers = new Map<string, number>()
-const numbersMax = 1000
-
-/** Converts a token to the brokers' numeric form: 53 bits of a hash, which makes collisions negligible. */
-function numberOf (token: string): number {
-  const known = numbers.get(token)
-  if (known !== undefined) return known
-  const digest = createHash('sha256').update(token).digest()
-  const number = (digest.readUInt32BE(0) * 2 ** 21 + (digest.readUInt32BE(4) >>> 11)) || 1
-  if (numbers.size === numbersMax) numbers.clear()
-  numbers.set(token, number)
-  return number
 }
 
 /** The errors with which the leader rejects new jobs when it has no capacity for them. */

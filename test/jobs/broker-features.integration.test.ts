@@ -113,6 +113,19 @@ t.test('older clients see a blocked job as delayed and no done job, and a late d
   t.same(await foundStates(child), [])
 })
 
+t.test('a beanstalkd worker that reconnects and deletes its job continues the flow', async t => {
+  const jobsPort = await freePort()
+  const storage = await openStorage(t, (await openBroker(t, { jobsPort })).address)
+  const [first, second] = [0, 1].map(() => new LineClient(net.connect(jobsPort, '127.0.0.1')))
+  t.teardown(() => second!.socket.destroy())
+  const parent = await storage.putFlow(flowOf(1), 'fail')
+  await first!.ask(`reserve-job ${parent - 1}`)
+  first!.socket.destroy()
+  await until(async () => (await storage.find(parent - 1))?.state === 'ready', 'the worker is lost')
+  t.match(await second!.ask(`delete ${parent - 1}`), /^DELETED/)
+  t.match(await storage.find(parent), { state: 'ready' })
+})
+
 t.test('older brokers are sent nothing that they would ignore, and other calls go on', async t => {
   const requested: string[] = []
   const { host, port } = await serveJobs(t, api => {
@@ -127,6 +140,14 @@ t.test('older brokers are sent nothing that they would ignore, and other calls g
   await t.rejects(storage.putFlow(flowOf(1), 'fail'), unsupported)
   await t.rejects(storage.setLimits('a', { concurrency: 1 }), unsupported)
   await t.rejects(storage.status(1, forEver()), unsupported)
+  const controls: Array<Promise<unknown>> = [
+    storage.cancel(1),
+    storage.findId('a', 'key'),
+    storage.search('a', { text: 'x' }),
+    storage.setPaused('a', true),
+    storage.put([newJob('a', { debounceId: 'd' })])
+  ]
+  await Promise.all(controls.map(call => t.rejects(call, { ...unsupported, message: /need feature level 14/ })))
   const job = { id: 1, topic: 'a' }
   const [, isDone] = await Promise.all([
     t.rejects(storage.extend(job, 'token', Buffer.from('half')), unsupported),

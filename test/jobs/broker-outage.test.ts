@@ -1,6 +1,8 @@
 /** BrokerStorage when its broker goes away or silent, and when it is closed with calls in flight. */
 import t, { type Test } from 'tap'
-import { BrokerStorage } from '../../src/jobs/broker-storage.ts'
+import { clusterAt } from '../../src/client/cluster/cluster-options.ts'
+import { Cluster } from '../../src/client/cluster/cluster.ts'
+import { BrokerStorage, storageOn } from '../../src/jobs/broker-storage.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { openProxiedBroker, type OutageProxy } from '../client/outage-kit.ts'
 import { until } from '../until.ts'
@@ -77,4 +79,35 @@ t.test('close() finishes the calls before it, and fails waiting claims and later
   await waiting
   await t.rejects(storage.extend(claimed!, 'token'), { code: 'CLOSED' })
   await Promise.all([t.rejects(storage.open(), { code: 'CLOSED' }), storage.close()])
+})
+
+t.test('calls whose responses are lost take effect once, and return their first results', async t => {
+  const { storage, proxy } = await start(t)
+  await storage.put([job])
+  const [held] = await storage.claim(['a'], 1, 'token')
+  await storage.finish(held!, 'token', { to: 'deleted' })
+  t.equal(await storage.cancel(1), 'unknown')
+  proxy.dropResponses()
+  const { requestBytes } = proxy
+  const calls = Promise.all([
+    storage.finish(held!, 'token', { to: 'deleted' }),
+    storage.addFlow([{ ...job, parent: 1 }, { ...job, uniqueId: 'order' }], 'fail')
+  ])
+  await until(() => proxy.requestBytes > requestBytes)
+  proxy.goAway()
+  proxy.recover()
+  t.same(await calls, [false, { id: 3, isNew: true }])
+})
+
+t.test('a storage on a lent cluster ends its own waits, and leaves the cluster open', async t => {
+  const { proxy } = await openProxiedBroker(t)
+  const cluster = new Cluster(clusterAt({ brokers: proxy.address }))
+  t.teardown(() => cluster.close())
+  const storage = storageOn(async () => cluster)
+  await storage.open()
+  await storage.put([job])
+  const waits: Array<Promise<unknown>> = [storage.claim(['b'], 1, 'token', never), storage.status(1, never)]
+  t.same(await storage.status(2, never), { state: 'unknown' })
+  await Promise.all([...waits.map(wait => t.rejects(wait, { code: 'CLOSED' })), storage.close()])
+  t.ok((await cluster.any()).isOpen)
 })

@@ -187,6 +187,8 @@ t.test('one broker with security on', async t => {
     await setAcls(root, [aclOf('worker', 'Alter', 'default')])
     await beanstalkd(t, jobsPort, worker).ask('pause-tube default 1')
     await root.call(apis.jobTubes, 0, { tube: 'default', kick: 5 })
+    const id = await putSecret(root, 'default')
+    await root.call(apis.jobCancel, 0, { id })
     await broker.close()
     const lines = auditLines(logDir)
     const client = { principal: 'User:worker', host: '127.0.0.1' }
@@ -199,7 +201,8 @@ t.test('one broker with security on', async t => {
         { outcome: 'denied', principal: 'User:oauth:worker', api: 'GET /metrics', resource: 'Cluster:kafka-cluster' },
         { outcome: 'denied', ...client, api: 'put', operation: 'Write', resource: 'Topic::tube:payroll' },
         { event: 'change', outcome: 'done', ...client, api: 'pause-tube', resource, detail: 'pause for 1000 ms' },
-        { event: 'change', outcome: 'done', principal: 'User:root', api: 'jobTubes', resource }
+        { event: 'change', outcome: 'done', principal: 'User:root', api: 'jobTubes', resource },
+        { event: 'change', outcome: 'done', api: 'jobCancel', resource, detail: `cancel job ${id}` }
       ]
     ) {
       const isThere = lines.some(line => Object.entries(fields).every(([name, value]) => line[name] === value))

@@ -22,6 +22,7 @@ import type {
   AttemptEnded,
   ConditionalBatch,
   JobStatusSeen,
+  PutAcknowledged,
   ScheduleSet,
   WorkflowsEnded
 } from './workflow-observations.ts'
@@ -166,6 +167,8 @@ export interface Invariant {
   scheduleSet?(set: ScheduleSet): void
   /** @param parents  the id of each job's parent, or undefined */
   flowStored?(ids: readonly number[], parents: ReadonlyArray<number | undefined>): void
+  putAcknowledged?(put: PutAcknowledged): void
+  cancelAcknowledged?(sequence: number, isCancelled: boolean): void
   claimSent?(token: number, nowMs: number): void
   attemptEnded?(ended: AttemptEnded): void
   jobStatusSeen?(seen: JobStatusSeen): void

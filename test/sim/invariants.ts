@@ -5,6 +5,7 @@ import { AcknowledgedIsCommitted } from './invariants/acknowledged-is-committed.
 import { AttemptsBounded } from './invariants/attempts-bounded.ts'
 import { BatchesWereWritten } from './invariants/batches-were-written.ts'
 import { BodyThere } from './invariants/body-there.ts'
+import { CancelledAtOnce } from './invariants/cancelled-at-once.ts'
 import { ChildrenFirst } from './invariants/children-first.ts'
 import { RelocationEnds } from './invariants/relocation-ends.ts'
 import { CommittedIsDurable } from './invariants/committed-is-durable.ts'
@@ -28,6 +29,7 @@ import { MembersKeepTheirLogs } from './invariants/members-keep-their-logs.ts'
 import { MonotonicGeneration } from './invariants/monotonic-generation.ts'
 import { MonotonicHighWatermark } from './invariants/monotonic-high-watermark.ts'
 import { NeverEarly } from './invariants/never-early.ts'
+import { NewestPutRuns } from './invariants/newest-put-runs.ts'
 import { NoDuplicateSequence } from './invariants/no-duplicate-sequence.ts'
 import { NoFalseDivergence } from './invariants/no-false-divergence.ts'
 import { NothingStuck } from './invariants/nothing-stuck.ts'
@@ -107,6 +109,8 @@ export function invariants (violate: Violate, promises: Promises): readonly Inva
     new SignalsInOrder(violate, promises),
     new OneRunPerTick(violate, promises),
     new ChildrenFirst(violate),
+    new CancelledAtOnce(violate, promises),
+    new NewestPutRuns(violate),
     new ResultStands(violate, promises),
     new WithinLimits(violate),
     new AttemptsBounded(violate),

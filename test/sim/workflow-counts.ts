@@ -43,6 +43,10 @@ const kinds: Readonly<Record<string, (one: Counted, step: TimedStep) => boolean>
     enters(one, RowState.reserved) && rows.values().some(({ optional }) => optional.parent === one.id),
   'failed-children': one => enters(one, RowState.done) && outcomeOf(one.after) === 'failed',
   'cancelled-jobs': one => enters(one, RowState.done) && outcomeOf(one.after) === 'cancelled',
+  'cancelled-reservations': ({ row, after }) => row?.state === RowState.reserved && outcomeOf(after) === 'cancelled',
+  'replaced-jobs': ({ row, after }) => row?.optional.debounceId !== undefined && outcomeOf(after) === 'cancelled',
+  'late-debounced-puts': one => isPut(one) && outcomeOf(one.after) === 'cancelled',
+  'receipts': one => enters(one, RowState.receipt),
   'under-concurrency': (one, step) => isIn(one, step, 'concurrency'),
   'under-rate': (one, step) => isIn(one, step, 'rate'),
   'postponed': ({ row, after }) =>

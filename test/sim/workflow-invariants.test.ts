@@ -8,7 +8,9 @@ import { entryOf } from './entries.ts'
 import { GroupView } from './group-view.ts'
 import type { Invariant, Promises, Violate } from './invariant.ts'
 import { AttemptsBounded } from './invariants/attempts-bounded.ts'
+import { CancelledAtOnce } from './invariants/cancelled-at-once.ts'
 import { ChildrenFirst } from './invariants/children-first.ts'
+import { NewestPutRuns } from './invariants/newest-put-runs.ts'
 import { undoneIn } from './invariants/nothing-stuck.ts'
 import { OneRunPerTick } from './invariants/one-run-per-tick.ts'
 import { ResultStands } from './invariants/result-stands.ts'
@@ -28,7 +30,7 @@ const move = (id: number, state: number, token: number): Write => entries =>
   entries.change(id, Changed.state | Changed.token | Changed.attempts, { state, token, attempts: 1 })
 const reserve = (id: number): Write => move(id, RowState.reserved, 7)
 const complete = (id: number): Write =>
-  put(id, { state: RowState.done, due: 2 * dateMs, optional: { outcome: StoredOutcome.completed } })
+  put(id, { state: RowState.done, due: 2 * dateMs, token: 7, optional: { outcome: StoredOutcome.completed } })
 
 /** Commits each list of entries as one step. */
 function play<I extends Invariant> (Kind: new(violate: Violate, promises: Promises) => I, ...steps: Write[][]) {
@@ -78,6 +80,21 @@ t.test('ChildrenFirst', async t => {
   t.same(play(ChildrenFirst, flow, [reserve(2)]).found, [
     'g: at offset 1, job 2 is reserved before its child 1 has completed'
   ])
+})
+
+t.test('CancelledAtOnce', async t => {
+  const receipt = put(100, { state: RowState.receipt, idempotencyKey: 'cancel-job a 1' })
+  const end = (id: number): Write => entries => entries.finish(id, 0, 0)
+  t.same(play(CancelledAtOnce, flow, [receipt, end(1), end(2)]).found, [])
+  t.same(play(CancelledAtOnce, flow, [receipt, end(1)]).found, ['job 1 is cancelled without its relatives'])
+})
+
+t.test('NewestPutRuns', async t => {
+  const puts = (...traces: string[]): Write[] =>
+    traces.map((trace, index) => put(index + 1, { optional: { trace, debounceId: 'd' } }))
+  t.same(play(NewestPutRuns, puts('1', '2'), [reserve(2)]).found, [])
+  t.same(play(NewestPutRuns, puts('1', '1')).found, ['job 2 of put 1 is stored a second time'])
+  t.same(play(NewestPutRuns, puts('2', '1')).found, ['job 2 of put 1 is stored after a newer one'])
 })
 
 t.test('ResultStands', async t => {

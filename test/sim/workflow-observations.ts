@@ -48,6 +48,13 @@ export interface JobStatusSeen {
   readonly sentMs: number
 }
 
+/** A response to a put with a retry token. The trace context of the put's last job is the token's sequence number. */
+export interface PutAcknowledged {
+  readonly sequence: number
+  readonly id: number
+  readonly debounceId: string | undefined
+}
+
 /** All clients have stopped, and the brokers have had time for what was left. */
 export interface WorkflowsEnded {
   /** The partition with the conditional messages. */

@@ -1,5 +1,5 @@
 /**
- * *Workflows* are the features of level 13: schedules, conditional messages, results, flows, keys and limits. This file
+ * *Workflows* are schedules, conditional messages, and the results, flows, keys, limits and control of jobs. This file
  * draws their clients for any seed, and has a short, dense shape in which every seed uses all of them.
  */
 import type { RandomSource } from '../../src/base/prng.ts'
@@ -12,6 +12,8 @@ export interface WorkflowsShape {
   /** The mean time to read the bodies of messages and jobs. */
   readonly bodiesMs: number
   readonly workers: number
+  /** Whether a client cancels and debounces jobs, and repeats its calls. */
+  readonly hasControl?: boolean
   /** The limits of the tubes. The rate is per second. */
   readonly concurrency: number
   readonly keyConcurrency: number
@@ -33,6 +35,7 @@ export function drawWorkflows (random: RandomSource, pauseMs: number): Workflows
     pauseMs,
     bodiesMs: pick(0, 30, 100),
     workers: pick(2, 3),
+    hasControl: true,
     concurrency: pick(2, 3, 4),
     keyConcurrency: pick(0, 1, 2),
     rate: pick(4, 10),

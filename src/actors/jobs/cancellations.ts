@@ -3,6 +3,7 @@
  * finished, so a new leader finds the same doomed jobs and continues. It also cancels the jobs that debounce replaces.
  */
 import { RowState } from '../../pending/rows.ts'
+import type { Outbox } from '../../runtime/actor.ts'
 import type { JobChanges } from './job-changes.ts'
 import type { JobParts } from './job-parts.ts'
 
@@ -32,15 +33,15 @@ export class Cancellations {
     if (flows.has(row) && flows.isDoomed(row)) this.#doomed.add(this.#options.rows().id(row))
   }
 
-  processDue (): void {
+  processDue (out: Outbox): void {
     if (!this.isDue) return
     // These cannot wait for a later turn, or a successor could finish first. The puts in flight bound their number.
-    this.#cancel(this.#options.debounces().toCancel, Infinity)
-    this.#cancel(this.#doomed, cancelsPerTurn)
+    this.#cancel(this.#options.debounces().toCancel, Infinity, out)
+    this.#cancel(this.#doomed, cancelsPerTurn, out)
   }
 
-  #cancel (ids: Set<number>, limit: number): void {
-    const { busy, changes } = this.#options
+  #cancel (ids: Set<number>, limit: number, out: Outbox): void {
+    const { busy, changes, entries, dateMs } = this.#options
     const rows = this.#options.rows()
     let left = limit
     for (const id of ids) {
@@ -50,6 +51,7 @@ export class Cancellations {
       if (rows.state(row) !== RowState.job && rows.state(row) !== RowState.buried) continue
       if (busy.has(row)) busy.wait(row, () => ids.add(id))
       else changes.cancel(row)
+      if (entries.isOverdue) entries.flush(dateMs(), out)
     }
   }
 

@@ -395,7 +395,7 @@ export class JobQueue {
       this.#reservations.extend(next, this.#now + busyMs)
       if (!this.#busy.has(next.row) && !this.#claims.has(next.token)) this.#changes.takeBack(next)
     }
-    this.#cancellations.processDue()
+    this.#cancellations.processDue(out)
     this.#flowCancels.processDue(out)
     this.#results.processDue()
     this.#receipts.processDue()

@@ -5,6 +5,7 @@
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { decode, encodeInPlace } from '../../base/encoding/msgpack.ts'
+import { jobControlLevel } from '../../base/versions.ts'
 import type { JobColumns } from '../../pending/entries.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
@@ -30,9 +31,10 @@ const noBody = new Uint8Array(0)
 /** The receipt of a request whose response is `job-done`. */
 export const wasDone = { isDone: true } as const
 
-export interface ReceiptsOptions extends JobParts, ResultsHost {}
+export interface ReceiptsOptions extends JobParts, Pick<ResultsHost, 'isDiskFull'> {}
 
 export class Receipts {
+  /** By monotonic time, so that setting the date removes no receipt. */
   expiring = new DueRows()
   readonly #options: ReceiptsOptions
   /** Each sender's newest put of a debounce id, by the text of its mark. `id` is that of the mark's row. */
@@ -49,7 +51,9 @@ export class Receipts {
   get waitMs (): number {
     const { count, nextDue } = this.expiring
     if (count === 0) return Infinity
-    return count > this.#options.jobLimits.receiptsMax ? 0 : Math.ceil(nextDue / sweepMs) * sweepMs - this.#dateMs
+    return count > this.#options.jobLimits.receiptsMax
+      ? 0
+      : Math.ceil(nextDue / sweepMs) * sweepMs - this.#options.now()
   }
 
   /** Opens a request, and returns whether it must be served. If it repeats another, it gets its response here. */
@@ -86,7 +90,7 @@ export class Receipts {
 
   /** Writes the entries of `change` together with the receipt of a request whose response is `job-done`. */
   cover (request: JobRequest & Retried, change: () => void): void {
-    if (request.retry === undefined) return change()
+    if (request.retry === undefined || this.#options.featureLevel() < jobControlLevel) return change()
     this.#options.entries.together(() => {
       this.write(request, wasDone)
       change()
@@ -115,8 +119,11 @@ export class Receipts {
     const rows = this.#options.rows()
     const [id, mark, sequence] = [rows.id(row), rows.optional.text(row, 'mark'), rows.jobs!.token(row)]
     this.#nextId = Math.max(this.#nextId, id + 1)
-    // The clock of the leader that wrote the row may have been behind.
-    this.expiring.set(row, Math.max(rows.due(row), this.#dateMs + lateMsMax))
+    // The clock of the leader that wrote the row may differ from this one.
+    this.expiring.set(
+      row,
+      this.#options.now() + Math.min(keepMsMax, Math.max(lateMsMax, rows.due(row) - this.#options.dateMs()))
+    )
     if (mark !== '' && sequence > (this.#newestOfSender.get(mark)?.sequence ?? 0)) {
       this.#newestOfSender.set(mark, { id, sequence })
     }
@@ -132,12 +139,8 @@ export class Receipts {
     this.#newest.clear()
   }
 
-  get #dateMs (): number {
-    return this.#options.guardedDateMs(this.#options.now())
-  }
-
   #put ({ sequence, timeoutMs }: RetryToken, columns: Partial<JobColumns>, body: Uint8Array): number {
-    const dateMs = this.#dateMs
+    const dateMs = this.#options.dateMs()
     const due = dateMs + Math.min(timeoutMs + lateMsMax, keepMsMax)
     const { idempotencyKey = '', optional } = columns
     const state = RowState.receipt

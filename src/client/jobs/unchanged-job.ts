@@ -4,7 +4,7 @@ import type { SeenJob } from './job-client.ts'
 
 /** @param job  the job as it is now */
 export function whyUnchanged (id: number, job: SeenJob | undefined, token: number): string {
-  if (job === undefined) return `there is no job ${id}`
+  if (job === undefined) return `there is no job ${id}${token === 0 ? '' : ': it was cancelled, or has finished'}`
   if (job.state === 'done') {
     return `job ${id} has already ${job.outcome === 'cancelled' ? 'been cancelled' : job.outcome}`
   }

@@ -6,7 +6,7 @@
  * difference: puts, deletes of jobs that the client has reserved, and a reserve that follows such deletes. Any other
  * command waits for the responses to the commands before it.
  */
-import type { ClaimedJob, JobDone, JobsClaimed, JobState } from '../../actors/jobs/messages.ts'
+import type { ClaimedJob, JobDone, JobsClaimed, JobState, RetryToken } from '../../actors/jobs/messages.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
@@ -172,7 +172,8 @@ export class Client implements JobRequester {
           token: 0,
           to: 'ready',
           delayMs: 0,
-          priority: -1
+          priority: -1,
+          retry: this.#retryToken()
         }))
       case 'peek':
         return this.#askById(command, line.lastId(), id => ({
@@ -347,7 +348,8 @@ export class Client implements JobRequester {
       to,
       delayMs,
       priority,
-      mayBeLate: true
+      mayBeLate: true,
+      retry: open.reservation === undefined ? this.#retryToken() : undefined
     }, 0)
   }
 
@@ -532,7 +534,8 @@ export class Client implements JobRequester {
         to: 'deleted',
         delayMs: 0,
         priority: -1,
-        isLate: true
+        isLate: true,
+        retry: this.#retryToken()
       }, 0)
     } else {
       if (name === 'touch' && (reply as JobDone).isDone) {
@@ -567,6 +570,11 @@ export class Client implements JobRequester {
       if (this.#hasLeft) this.#abandon([reservation.token], true)
       else this.#reservations.restore(reservation)
     }
+  }
+
+  /** Identifies a request that has no reservation's token, because this broker repeats it with a new leader. */
+  #retryToken (): RetryToken {
+    return { sender: 'beanstalkd', sequence: this.#host.port.nextToken(), ageMs: 0, timeoutMs: 0 }
   }
 
   #abandon (tokens: readonly number[], wasReceived: boolean): void {

@@ -228,7 +228,7 @@ t.test('a debounced put replaces the waiting job, and waits for the running one'
   await bury(jobs, 'a', 'no')
   await jobs.finish(5, 0, 'ready')
   await put(jobs, '6', debounced)
-  t.same(await takeAll(jobs), ['5', '6'], 'a job that was buried has lost its id')
+  t.same((await takeAll(jobs)).sort(), ['5', '6'], 'a job that was buried has lost its id')
 })
 
 t.test('an older debounced put never replaces a newer one', async t => {
@@ -327,4 +327,16 @@ t.test('a wait says whether the job that has ended is kept', async t => {
     await jobs.cluster.run(10)
     t.match(response().jobs, [{ outcome: 'completed', isGone: keepMs === undefined || undefined }])
   }
+})
+
+t.test('below feature level 14, the leader stores no receipt, stack trace or strict rate', async t => {
+  const jobs = await open(t, {}, { featureLevel: () => 13 })
+  await jobs.call(limitsOf({ rate: 1, perMs: 60_000, isStrict: true }))
+  const id = await put(jobs, 'x')
+  const burial = { ...finishOf(await take(jobs, 'a')), to: 'buried', error: 'no', stack: 'at f', retry: token(1) }
+  await jobs.call(burial)
+  t.match(await jobs.find(id), { lastError: 'no', stack: undefined })
+  t.equal((await jobs.call({ kind: 'list-tubes', tube: 'a', limit: 1 })).tubes[0].limits.isStrict, undefined)
+  await jobs.finish(id, 0, 'deleted')
+  t.equal((await jobs.call(burial)).isDone, false)
 })

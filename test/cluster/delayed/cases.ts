@@ -7,6 +7,7 @@ import { killSleeping } from './asleep.ts'
 import { raceCancels } from './cancels.ts'
 import { fillDisks } from './full-disks.ts'
 import { killLeaders } from './kills.ts'
+import { killAmongDebounces } from '../flows/debounce.ts'
 import { killAmongFlows } from '../flows/kills.ts'
 import { killAmongWorkers } from '../jobs/kills.ts'
 import { shareAmongTenants } from '../jobs/tenants.ts'
@@ -76,6 +77,12 @@ export const delayedCases: Readonly<Record<string, DelayedCase>> = {
     needs: 'three brokers',
     follows: 'jobs-kills',
     show: killAmongFlows
+  },
+  'jobs-debounce': {
+    about: 'kill -9 of the job leader, once for each 500 debounced puts with five ids',
+    needs: 'three brokers',
+    follows: 'jobs-kills',
+    show: killAmongDebounces
   },
   'jobs-tenants': {
     about:

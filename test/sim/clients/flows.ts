@@ -14,6 +14,7 @@ import { childFailurePolicies, jobOutcomes } from '../../../src/protocol/jobs.ts
 import type { WorkflowsShape } from '../workflow-shape.ts'
 import { FlowWorker } from './flow-worker.ts'
 import { JobCalls, type JobCallsOptions, to } from './job-calls.ts'
+import { JobControl } from './job-control.ts'
 import type { SimClient } from './sim-client.ts'
 
 export interface FlowsOptions extends JobCallsOptions {
@@ -65,6 +66,7 @@ export class Flows {
     this.#repeat(this.#putter, 2, next => this.#put(next))
     this.#repeat(this.#waiter, 2, next => this.#wait(next))
     this.#repeat(this.#operator, 1.5, next => this.#operate(next))
+    if (this.#options.shape.hasControl === true) this.#startControl(this.#client('control'))
   }
 
   stop (): void {
@@ -80,6 +82,21 @@ export class Flows {
       this.#workers.push(worker)
       worker.drain(finisher)
     }
+  }
+
+  #startControl (client: SimClient): void {
+    const control = new JobControl({
+      client,
+      calls: this.calls,
+      tell: this.#options.tell,
+      drawFlow: () => this.#drawFlow(),
+      recent: () => this.#recent(client),
+      isStopped: () => this.#isStopped
+    })
+    this.#repeat(client, 1, next => {
+      control.call()
+      next()
+    })
   }
 
   #client (role: string): SimClient {

@@ -39,7 +39,7 @@ function problemOf (id: number, row: PlainRow, rows: Step['rows'], dateMs: numbe
   const { state, due, optional } = row
   if (state === RowState.signal || state === RowState.open || state === RowState.reserved) return 'is unresolved'
   if (state === RowState.schedule && optional.sinceMs! > dateMs + aheadMsMax) return 'is hours ahead of the clock'
-  if (state === RowState.limits) return undefined
+  if (state === RowState.limits || state === RowState.receipt) return undefined
   const parent = parentOf(rows, row)
   const children = row.tube === '' ? [] : childrenOf(rows, id)
   if (isUnfinished(row)) {

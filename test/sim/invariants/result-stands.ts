@@ -17,7 +17,7 @@ interface Ended {
   readonly atMs: number
   /** Undefined if the job was not kept. */
   readonly row: PlainRow | undefined
-  /** The token of the reservation that it had then, or 0. */
+  /** The token of the reservation that it had then, or 0 if it had none or was cancelled. */
   readonly token: number
   /** All rows of its queue, as they are now. */
   readonly rows: TimedStep['rows']
@@ -47,7 +47,11 @@ export class ResultStands implements Invariant {
     if (problem !== undefined) this.#violate('ResultStands', `job ${seen.id} is said to be ${seen.state}${problem}`)
   }
 
-  #problemOf ({ id, row, after }: Counted, rows: TimedStep['rows'], dateMs: () => number): string | undefined {
+  #problemOf (
+    { id, row, after, token: endedBy }: Counted,
+    rows: TimedStep['rows'],
+    dateMs: () => number
+  ): string | undefined {
     const { state, tube, token, due, optional } = row!
     const atMs = this.#promises.nowMs()
     if (state === RowState.done) {
@@ -58,7 +62,7 @@ export class ResultStands implements Invariant {
     }
     if (tube === '' || (after !== undefined && after.state !== RowState.done)) return undefined
     const isReserved = state === RowState.reserved
-    this.#ended.set(id, { atMs, rows, row: after, token: isReserved ? token : 0 })
+    this.#ended.set(id, { atMs, rows, row: after, token: isReserved && endedBy !== 0 ? token : 0 })
     return isReserved && after === undefined && optional.keepMs !== undefined ? `does not keep job ${id}` : undefined
   }
 

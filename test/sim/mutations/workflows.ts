@@ -1,6 +1,7 @@
 /** Bugs in signals, schedules, flows, results and limits. */
 import { Cancellations } from '../../../src/actors/jobs/cancellations.ts'
 import { Claims } from '../../../src/actors/jobs/claims.ts'
+import { Debounces } from '../../../src/actors/jobs/debounces.ts'
 import { Flows } from '../../../src/actors/jobs/flows.ts'
 import { JobChanges } from '../../../src/actors/jobs/job-changes.ts'
 import { JobEntries } from '../../../src/actors/jobs/job-entries.ts'
@@ -8,6 +9,7 @@ import { JobResponses } from '../../../src/actors/jobs/job-responses.ts'
 import { Limiter } from '../../../src/actors/jobs/limiter.ts'
 import type { FinishJob } from '../../../src/actors/jobs/messages.ts'
 import { Placement } from '../../../src/actors/jobs/placement.ts'
+import { Receipts } from '../../../src/actors/jobs/receipts.ts'
 import { Results } from '../../../src/actors/jobs/results.ts'
 import { Tubes } from '../../../src/actors/jobs/tubes.ts'
 import { SignalQueues } from '../../../src/actors/pending/signal-queues.ts'
@@ -190,7 +192,7 @@ export const workflows: readonly Mutation[] = [
     name: 'refill-after-failover',
     bug: 'a new leader begins with a full token bucket',
     scenario: 'flow-failovers',
-    seed: 2,
+    seed: 4,
     inject: () => override(Limiter.prototype, 'drain', () => nothing)
   },
   {
@@ -213,6 +215,34 @@ export const workflows: readonly Mutation[] = [
     scenario: 'full-tubes',
     seed: 3,
     inject: () => override(Claims.prototype, 'slotFreed', () => nothing)
+  },
+  {
+    name: 'write-no-receipts',
+    bug: 'a call leaves no receipt, so its retry takes effect again',
+    scenario: 'job-control',
+    seed: 1,
+    inject: () => override(Receipts.prototype, 'write', () => nothing)
+  },
+  {
+    name: 'replace-by-arrival',
+    bug: 'a late debounced put replaces a newer one',
+    scenario: 'job-control',
+    seed: 1,
+    inject: () => override(Receipts.prototype, 'markNewest', () => () => true)
+  },
+  {
+    name: 'run-successor-early',
+    bug: 'a debounced job does not wait for the running job with its id',
+    scenario: 'job-control',
+    seed: 1,
+    inject: () => override(Debounces.prototype, 'predecessorOf', () => () => -1)
+  },
+  {
+    name: 'cancel-one-job',
+    bug: 'a cancellation is acknowledged before it has reached the rest of its flow',
+    scenario: 'job-control',
+    seed: 1,
+    inject: () => override(Flows.prototype, 'reachOf', () => row => [row])
   },
   {
     name: 'forget-cancellations',

@@ -60,6 +60,12 @@ export const workflows = {
     },
     script: times(3, { awaitNext: 'cancel-sent', on: 'leader' }, { waitMs: 40 }, { fault: 'kill', on: 'leader' })
   },
+  'job-control': {
+    story: 'a program cancels and debounces jobs, and its attempts are late and repeated',
+    subject: 'jobs',
+    shape: { ...only({ hasControl: true, pauseMs: 100, concurrency: 20, keyConcurrency: 0, rate: 100 }), ...alone },
+    script: [{ waitMs: 2000 }]
+  },
   'full-tubes': {
     story: 'jobs pile up without workers, and then pass through their limits one by one',
     subject: 'jobs',

@@ -1,0 +1,36 @@
+/**
+ * A cancellation ends all jobs that it reaches in the step that has its receipt. Each of its responses says whether
+ * that step exists, unless a full disk has left no space for the receipt.
+ */
+import type { TimedStep } from '../committed-steps.ts'
+import { childrenOf, isUnfinished, parentOf, runsAnyway } from '../flow-view.ts'
+import type { GroupView } from '../group-view.ts'
+import type { Invariant, Promises, Violate } from '../invariant.ts'
+
+export class CancelledAtOnce implements Invariant {
+  readonly #violate: Violate
+  readonly #promises: Promises
+  /** The sequence numbers of the committed cancellations. */
+  readonly #committed = new Set<number>()
+
+  constructor (violate: Violate, promises: Promises) {
+    this.#violate = violate
+    this.#promises = promises
+  }
+
+  cancelAcknowledged (sequence: number, isCancelled: boolean): void {
+    if (isCancelled === this.#committed.has(sequence) || this.#promises.hasDiskFilled()) return
+    this.#violate('CancelledAtOnce', `cancellation ${sequence} wrongly reports ${isCancelled ? 'an' : 'no'} effect`)
+  }
+
+  stepped (_group: GroupView, { entries, rows }: TimedStep): void {
+    const receipts = entries.filter(({ row, after }) => row === undefined && after?.ownId.startsWith('cancel-job '))
+    if (receipts.length === 0) return
+    for (const { token } of receipts) this.#committed.add(token)
+    for (const { id, row } of entries) {
+      if (row === undefined) continue
+      const reached = [rows.get(id), ...childrenOf(rows, id), runsAnyway(row) ? undefined : parentOf(rows, row)]
+      if (reached.some(isUnfinished)) this.#violate('CancelledAtOnce', `job ${id} is cancelled without its relatives`)
+    }
+  }
+}
