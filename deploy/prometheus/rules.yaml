@@ -99,6 +99,13 @@ groups:
         annotations:
           summary: The tick of a schedule is more than 10 s overdue
           description: '"ringmq schedule list" shows which. Check the free disk space, and whether the job queue is full.'
+      - alert: RingMQScheduleTicksMissed
+        expr: ringmq_schedule_missed_ticks > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A schedule has dropped ticks in the last 15 minutes because they were too late
+          description: The log names the schedules. "ringmq schedule trigger" runs one now, and a longer window keeps its ticks.
       - alert: RingMQGroupLagRising
         expr: max by (job, consumergroup) (ringmq_consumergroup_lag_sum) > max by (job, consumergroup)
           (ringmq_consumergroup_lag_sum offset 5m) and max by (job, consumergroup) (ringmq_consumergroup_lag_seconds) >

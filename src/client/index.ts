@@ -72,7 +72,7 @@ export type {
   QueryOptions
 } from './delayed/delayed-producer.ts'
 export type { ScheduleTiming } from './schedule-timing.ts'
-export type { Schedule, ScheduleName, ScheduleTick } from './schedules/schedule.ts'
+export type { Schedule, ScheduleName, ScheduleTick, ScheduleWithMessage } from './schedules/schedule.ts'
 export type { Timing } from '../base/timing/timing.ts'
 export type {
   CommitEvent,

@@ -106,7 +106,7 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
     /^alerts unsilence /,
     async () => ({ '3f9c2a71b0de': (await sdk.admin().createSilence({ durationMs: 3_600_000 })).id })
   ],
-  [/^schedule (list|delete) /, async () => {
+  [/^schedule (list|show|pause|resume|trigger|delete) /, async () => {
     await run('schedule set report --topic reports --every 1d')
     await run('schedule set sweep --tube cleanup --every 1d')
   }],

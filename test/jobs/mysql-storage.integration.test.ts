@@ -14,7 +14,8 @@ import { claim, newJob } from './kit.ts'
 import { mysqlFeatures } from './mysql-features.ts'
 import { Detour, MySQLServer, withoutMySQL } from './mysql-server.ts'
 
-// A busy machine is no failure.
+// A busy machine is no failure.import { releasedSchedules } from './released-schedules.ts'
+
 t.setTimeout(600_000)
 
 const options = withoutMySQL === undefined ? {} : { skip: withoutMySQL }
@@ -38,6 +39,7 @@ t.test('MariaDB', options, async t => {
       isPersistent: true
     }
   }, 15)
+  releasedSchedules(t, library => new library.MySQLStorage({ url: server.url, prefix: 'schedules' }))
   mysqlFeatures(t, server)
 
   t.test('the answer to a commit gets lost: the caller hears that nobody knows, and nothing is done twice', async t => {

@@ -184,6 +184,19 @@ t.test('a schedule runs in virtual time, also after the clock has jumped ahead a
   t.strictSame([await runsAfter(0), await runsAfter(dayMs)], [2, 3])
 })
 
+t.test('missed ticks and a clock that is set back cause one warning each', async t => {
+  const clock = new VirtualClock()
+  await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
+  for (const name of ['first', 'second']) await queue.setSchedule(name, { topic: 'a', body: '' }, { every: '1m' })
+  const warnings = t.capture(process, 'emitWarning')
+  clock.advance(3_600_000)
+  await queue.stats('a')
+  t.match(warnings(), { length: 1, 0: { args: [/"first" of "a": 58 of its ticks did not run/] } })
+  clock.putBack(7_200_000)
+  await queue.stats('a')
+  t.match(warnings(), { length: 1, 0: { args: [/the clock was set back/] } })
+})
+
 t.test('schedules keep ticking while all workers are busy', async t => {
   const clock = new VirtualClock()
   await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()

@@ -7,6 +7,7 @@ import { conformance } from './conformance.ts'
 import { newJob } from './kit.ts'
 import { redisFeatures } from './redis-features.ts'
 import { RedisServer, withoutRedis } from './redis-server.ts'
+import { releasedSchedules } from './released-schedules.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)
@@ -31,6 +32,7 @@ for (const isCluster of [false, true]) {
         isPersistent: true
       }
     }, 8)
+    releasedSchedules(t, library => new library.RedisStorage({ url: server.url, prefix: 'schedules', isCluster }))
     redisFeatures(t, server, isCluster)
   })
 }

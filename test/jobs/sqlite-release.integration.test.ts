@@ -6,6 +6,7 @@ import { SQLiteStorage } from '../../src/jobs/index.ts'
 import { bodiesOf, bodyOf, deleted, end, kicked, take } from './features/kit.ts'
 import { newJob } from './kit.ts'
 import { VirtualClock } from './virtual-clock.ts'
+import { releasedSchedules } from './released-schedules.ts'
 
 const released = await import(join(checkOut('0727fdaa'), 'src/jobs/index.ts'))
 
@@ -37,4 +38,9 @@ t.test('they process the new kinds of jobs, and this version repairs what they l
   clock.advance(1000)
   await storage.sweep(['a'])
   t.strictSame(await storage.counts(), new Map())
+})
+
+t.test('schedules', async t => {
+  const path = join(t.testdir(), 'jobs.db')
+  releasedSchedules(t, library => new library.SQLiteStorage({ path, flush: 'os' }))
 })

@@ -142,6 +142,34 @@ t.test('a tick puts no job while the last one is unfinished, unless it is buried
   t.equal((await jobs.tubes('cleanup'))[0]!.ready, 3)
 })
 
+t.test('a list has each of many tubes that share a name', async t => {
+  const tubes = Array.from({ length: 250 }, (_, number) => `tenant-${1000 + number}`)
+  await Promise.all(
+    tubes.map(async tube => await jobs.schedules.set('daily', { ...job, tube }, ofJobs({ every: '1d' })))
+  )
+  t.same((await jobs.schedules.list()).map(({ tube }) => tube), tubes)
+  await Promise.all(tubes.map(async tube => await jobs.schedules.delete('daily', tube)))
+})
+
+t.test('a schedule of messages is paused, triggered and resumed', async t => {
+  const [startMs, name] = [await midnight(), { topic: 'pauses', name: 'beat' }]
+  await delayed.setSchedule('beat', { topic: 'pauses', value: 'go' }, { every: '1m', window: '1h' })
+  await delayed.pauseSchedule(name)
+  await broker.clock.advance('150s')
+  const [sent] = await delayed.triggerSchedule(name)
+  t.match(await delayed.getSchedule(name), {
+    isPaused: true,
+    value: Buffer.from('go'),
+    lastRun: { offset: sent!.offset }
+  })
+  await delayed.resumeSchedule(name)
+  await broker.clock.advance('1m')
+  t.same(await ticksIn('pauses', startMs, minuteMs), [2.5, 3])
+  t.equal((await runsIn(cluster, 'pauses'))[0]!.offset, sent!.offset)
+  await delayed.deleteSchedule(name)
+  await t.rejects(delayed.pauseSchedule(name), { code: 'NOT_FOUND' })
+})
+
 t.test('the number of schedules is limited, and a list has all its pages', async t => {
   const set = async (name: string): Promise<unknown> =>
     await jobs.schedules.set(name, { ...job, tube: name.at(-1)! }, ofJobs({ every: '1d' }))

@@ -238,6 +238,34 @@ t.test('the audit log reports the deletion of a schedule only if there was one',
   t.match(await audited('User:planner', 'delete the schedule absent'), 'RESOURCE_NOT_FOUND')
 })
 
+t.test("another team's schedule is no obstacle and stays hidden, and a flow needs rights on all its tubes", async t => {
+  const client = await userWith(t, 'team', [allowing('team', Operation.All, ':tube:ours')])
+  const schedule = {
+    name: 'cleanup',
+    tube: 'ours',
+    timing: timingOf({ every: '3650d' }, 'jobs'),
+    value: new Uint8Array(1),
+    ttrMs: 1
+  }
+  await until(async () => (await admin.call(apis.scheduleSet, 0, { ...schedule, tube: 'theirs' })).errorCode === NONE)
+  t.has(await client.call(apis.scheduleSet, 0, schedule), { errorCode: NONE, otherTube: '' })
+  const flow = {
+    ...schedule,
+    descendants: [{ tube: 'theirs', priority: 0, ttrMs: 1, body: schedule.value, parent: 1 }]
+  }
+  t.equal((await client.call(apis.scheduleSet, 1, flow)).errorCode, denied)
+  t.equal((await admin.call(apis.scheduleSet, 1, flow)).errorCode, NONE)
+  for (const action of ['show', 'trigger']) {
+    t.match(await client.call(apis.scheduleControl, 0, { name: 'cleanup', action }), {
+      errorCode: denied,
+      errorMessage: /each tube/
+    })
+  }
+  t.match(await client.call(apis.scheduleDelete, 0, { name: 'cleanup' }), {
+    schedules: [{ tube: 'ours', lastRun: -1 }]
+  })
+})
+
 t.test('a super user needs no ACL', async t => {
   const client = await userWith(t, 'root', [])
   t.same(errorsOf(await fetchFrom(client, [{ topic: 'secret' }])), [NONE])

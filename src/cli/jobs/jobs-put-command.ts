@@ -6,7 +6,7 @@ import { createReadStream } from 'node:fs'
 import { addAbortSignal } from 'node:stream'
 import { jobBounds } from '../../base/domain/job-bounds.ts'
 import { RingMQError } from '../../client/errors/error.ts'
-import { JobClient } from '../../client/jobs/job-client.ts'
+import { JobClient, type NewJob } from '../../client/jobs/job-client.ts'
 import { placeOf, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode } from '../failure.ts'
 import { openFile, readBytes } from '../terminal/input.ts'
@@ -67,10 +67,15 @@ export async function putJobs (
   }
 }
 
-export async function putFlow ({ cluster }: Session, { json }: JobsFlags, file: string | undefined): Promise<void> {
+/** Reads a flow from a file, or from stdin. */
+export async function readFlow (file: string | undefined): Promise<NewJob[]> {
   const input = file === undefined ? process.stdin : createReadStream(openFile(file).path)
   if (file === undefined && process.stdin.isTTY) printNote('type the flow as JSON; Ctrl-D ends')
-  const jobs = parseFlow(await wholeOf(input, flowFileBytesMax))
+  return parseFlow(await wholeOf(input, flowFileBytesMax))
+}
+
+export async function putFlow ({ cluster }: Session, { json }: JobsFlags, file: string | undefined): Promise<void> {
+  const jobs = await readFlow(file)
   show((await new JobClient(cluster).put(jobs)).at(-1)!, json, jobs.at(-1)!.uniqueId)
 }
 

@@ -1,4 +1,4 @@
-/** Implements `schedule set`, `list` and `delete`, for topics and for tubes. */
+/** Implements the `schedule` commands, for topics and for tubes. */
 import { jobsTopic } from '../../base/domain/internal-topics.ts'
 import {
   missedPolicies,
@@ -14,15 +14,26 @@ import { isDenial } from '../../client/errors/broker-error.ts'
 import { JobClient } from '../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
 import { timingOf } from '../../client/schedule-timing.ts'
+import type { JobSchedules, ScheduledJob } from '../../client/schedules/job-schedules.ts'
 import { MessageSchedules } from '../../client/schedules/message-schedules.ts'
+import type { ScheduleName } from '../../client/schedules/schedule.ts'
+import { scheduledFlow } from '../../client/schedules/scheduled-flow.ts'
 import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { checkTubes, parseJobShape } from '../jobs/job-arguments.ts'
-import { parseHeader } from '../terminal/headers.ts'
+import { readFlow } from '../jobs/jobs-put-command.ts'
+import { groupHeaders, parseHeader } from '../terminal/headers.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { parseSpan, reject } from '../terminal/times.ts'
-import { type AnySchedule, scheduleAsLines, schedulesAsText } from './schedule-view.ts'
+import {
+  type AnySchedule,
+  contentAsLines,
+  type FullSchedule,
+  scheduleAsJson,
+  scheduleAsLines,
+  schedulesAsText
+} from './schedule-view.ts'
 
 export interface ScheduleFlags extends ClientFlags {
   readonly tube?: string
@@ -37,19 +48,25 @@ export interface ScheduleFlags extends ClientFlags {
   readonly priority?: string
   readonly ttr?: string
   readonly keep?: string
+  readonly keepFailed?: string
+  readonly flow?: string
 }
 
 type Place = { readonly tube: string } | { readonly topic: string, readonly partition: number | undefined }
 
 const topicFlags = ['partition', 'header'] as const
-const tubeFlags = ['overlap', 'priority', 'ttr', 'keep'] as const
+const tubeFlags = ['overlap', 'priority', 'ttr', 'keep', 'keepFailed'] as const
+/** The file of a flow has these itself. */
+const jobFlags = ['topic', 'message', 'key', 'priority', 'ttr', 'keep', 'keepFailed'] as const
 
 const usage = (text: string): CliError => new CliError(text, exitCode.usage)
+const flagOf = (name: string): string => `--${name.replace(/[A-Z]/, '-$&').toLowerCase()}`
 const ofTopics = ({ cluster }: Session): MessageSchedules =>
   new MessageSchedules(new TopicRouter(cluster), new Admission())
 
 export async function setSchedule (session: Session, flags: ScheduleFlags, [name]: readonly string[]): Promise<void> {
-  const place = requirePlace(session, flags)
+  const flow = flags.flow === undefined ? undefined : await flowOf(flags)
+  const place = requirePlace(session, { ...flags, ...flow && { tube: flow.tube } })
   const timing = parseTiming(flags, 'tube' in place ? 'jobs' : 'messages')
   const problem = scheduleNameProblem(name!) ?? timingProblem(timing)
   if (problem !== undefined) throw usage(problem)
@@ -57,12 +74,12 @@ export async function setSchedule (session: Session, flags: ScheduleFlags, [name
   const { cluster } = session
   let schedule: AnySchedule
   if ('tube' in place) {
-    const job = { ...parseJobShape(place.tube, flags), body: Buffer.from(value) }
+    const job = flow ?? { ...parseJobShape(place.tube, flags), body: Buffer.from(value) }
     await cluster.brokers()
     const { schedules } = new JobClient(cluster)
     schedule = await schedules.set(name!, job, timing, other => printNote(namesakeText(name!, place.tube, other)))
   } else {
-    const message = { ...place, value, key, headers: Object.fromEntries(header.map(parseHeader)) }
+    const message = { ...place, value, key, headers: groupHeaders(header.map(parseHeader)) }
     await cluster.brokers()
     const isNew = (await cluster.existingTopics([place.topic])).length === 0
     schedule = await ofTopics(session).set(name!, message, timing)
@@ -87,22 +104,84 @@ export async function listSchedules (session: Session, flags: ScheduleFlags): Pr
   else printLine(`there are no schedules${session.cluster.isSecured ? ' that this client may read' : ''}`)
 }
 
+export async function showSchedule (session: Session, flags: ScheduleFlags, [name]: readonly string[]): Promise<void> {
+  const { result } = await callOn<FullSchedule>(session, flags, name!, {
+    topic: (schedules, schedule) => schedules.find(schedule),
+    tube: (schedules, tube) => schedules.find(name!, tube)
+  })
+  if (flags.json === true) printJson(scheduleAsJson(result))
+  else for (const line of [...scheduleAsLines(result), ...contentAsLines(result)]) printLine(line)
+}
+
+const setPaused =
+  (isPaused: boolean) => async (session: Session, flags: ScheduleFlags, [name]: readonly string[]): Promise<void> => {
+    const { place } = await callOn(session, flags, name!, {
+      topic: (schedules, schedule) => schedules.setPaused(schedule, isPaused),
+      tube: (schedules, tube) => schedules.setPaused(name!, isPaused, tube)
+    })
+    if (flags.json === true) printJson({ name, ...place, isPaused })
+    else printLine(`${isPaused ? 'paused' : 'resumed'} the schedule ${name} of ${placeText(place)}`)
+  }
+export const pauseSchedule = setPaused(true)
+export const resumeSchedule = setPaused(false)
+
+export async function triggerSchedule (
+  session: Session,
+  flags: ScheduleFlags,
+  [name]: readonly string[]
+): Promise<void> {
+  const { place, result } = await callOn<number | Array<{ partition: number, offset: number }>>(session, flags, name!, {
+    topic: (schedules, schedule) => schedules.trigger(schedule).then(sent => sent.length > 0 && sent),
+    tube: (schedules, tube) => schedules.trigger(name!, tube)
+  })
+  if (flags.json === true) printJson({ name, ...place, [typeof result === 'number' ? 'id' : 'messages']: result })
+  else if (typeof result === 'number') printLine(String(result))
+  else for (const { partition, offset } of result) printLine(`sent to partition ${partition} at offset ${offset}`)
+}
+
 export async function deleteSchedule (
   session: Session,
   flags: ScheduleFlags,
   [name]: readonly string[]
 ): Promise<void> {
+  const { place } = await callOn(session, flags, name!, {
+    topic: (schedules, schedule) => schedules.delete(schedule),
+    tube: (schedules, tube) => schedules.delete(name!, tube)
+  })
+  if (flags.json === true) printJson({ name, ...place, isDeleted: true })
+  else printLine(`deleted the schedule ${name} of ${placeText(place)}`)
+}
+
+/** A request for each kind of schedule. It returns false or undefined if there is no such schedule. */
+interface Calls<T> {
+  topic(schedules: MessageSchedules, schedule: ScheduleName): Promise<T | false | undefined>
+  tube(schedules: JobSchedules, tube: string): Promise<T | false | undefined>
+}
+
+async function callOn<T> (
+  session: Session,
+  flags: ScheduleFlags,
+  name: string,
+  calls: Calls<T>
+): Promise<{ place: Place, result: T }> {
   const place = requirePlace(session, flags)
   await session.cluster.brokers()
-  const isDeleted = 'topic' in place
-    ? await ofTopics(session).delete({ ...place, name: name! })
-    : await mayHaveJobs(session) && await new JobClient(session.cluster).schedules.delete(name!, place.tube)
-  if (!isDeleted) {
-    const list = commandLine('schedule list', session.config)
-    throw new CliError(`${placeText(place)} has no schedule ${name}; see ${list}`, exitCode.notFound)
-  }
-  if (flags.json === true) printJson({ name, ...place, isDeleted })
-  else printLine(`deleted the schedule ${name} of ${placeText(place)}`)
+  const result = 'topic' in place
+    ? await calls.topic(ofTopics(session), { ...place, name })
+    : await mayHaveJobs(session) && await calls.tube(new JobClient(session.cluster).schedules, place.tube)
+  if (result !== false && result !== undefined) return { place, result }
+  const list = commandLine('schedule list', session.config)
+  throw new CliError(`${placeText(place)} has no schedule ${name}; see ${list}`, exitCode.notFound)
+}
+
+async function flowOf (flags: ScheduleFlags): Promise<ScheduledJob> {
+  const misplaced = jobFlags.find(name => flags[name] !== undefined)
+  if (misplaced !== undefined) throw usage(`--flow and ${flagOf(misplaced)} exclude each other`)
+  const jobs = await readFlow(flags.flow === '-' ? undefined : flags.flow)
+  const { tube, uniqueId, delayMs } = jobs.at(-1)!
+  if (uniqueId !== undefined || delayMs > 0) throw usage('the root of a scheduled flow cannot have ownId or delay')
+  if (tube !== (flags.tube ?? tube)) throw usage(`the root of the flow is in tube ${tube}, and not in ${flags.tube}`)
+  return scheduledFlow(jobs)
 }
 
 /** A tube takes precedence over the topic of a configuration file. */
@@ -111,7 +190,7 @@ function placeOf ({ config: { topic, partition } }: Session, flags: ScheduleFlag
   if (tube !== undefined && flags.topic !== undefined) throw usage('--topic and --tube exclude each other')
   if (tube === undefined && topic === '') return undefined
   const misplaced = (tube === undefined ? tubeFlags : topicFlags).find(name => flags[name] !== undefined)
-  if (misplaced !== undefined) throw usage(`--${misplaced} needs ${tube === undefined ? '--tube' : '--topic'}`)
+  if (misplaced !== undefined) throw usage(`${flagOf(misplaced)} needs ${tube === undefined ? '--tube' : '--topic'}`)
   if (tube === undefined) return { topic, partition: partition < 0 ? undefined : partition }
   checkTubes([tube])
   return { tube }

@@ -3,6 +3,14 @@ import type { Command } from 'commander'
 import { addClientGroup } from '../client-command.ts'
 import { collect } from '../client-session.ts'
 
+const namedCommands = [
+  ['show', 'show a schedule with its message or job, its last run and its next runs'],
+  ['pause', 'run no tick of a schedule until it is resumed, even if it is set again'],
+  ['resume', 'let a paused schedule go on with its next tick'],
+  ['trigger', 'run a schedule now, even if it is paused; prints the id of the job or the offset of the message'],
+  ['delete', 'delete a schedule; its earlier runs stay']
+] as const
+
 export function addScheduleCommands (program: Command): void {
   const add = addClientGroup(
     program,
@@ -31,10 +39,12 @@ export function addScheduleCommands (program: Command): void {
     .option('--priority <n>', 'for a tube: the job with the smallest number goes first (default: 1024)')
     .option('--ttr <duration>', 'for a tube: how long a worker may hold the job (default: 60s)')
     .option('--keep <duration>', 'for a tube: keep each job with its result for this long, up to 7d')
+    .option('--keep-failed <duration>', 'for a tube: cancel a job once it has been buried for this long')
+    .option('--flow <file>', 'put the flow in this JSON file at each tick, as jobs put-flow would; - reads stdin')
     .addHelpText(
       'after',
       '\nSetting the same timing again loses and repeats no run. ' +
-        'All tubes share their names of schedules, so setting a name with another --tube moves its schedule.'
+        'A name belongs to its tube, so the same name with another --tube is a second schedule.'
     )
   add(
     'list',
@@ -45,13 +55,11 @@ export function addScheduleCommands (program: Command): void {
     .option('--topic <name>', 'only the schedules of this topic')
     .option('--tube <name>', 'only the schedules of this tube')
     .addHelpText('after', "\nTimes are in each schedule's time zone. Dropped ticks were missed, or overlapped a run.")
-  add(
-    'delete <name>',
-    'delete a schedule; its earlier runs stay',
-    ['delete report --topic reports', 'delete sweep --tube cleanup'],
-    commands => commands.deleteSchedule
-  )
-    .option('--topic <name>', 'its topic')
-    .option('--tube <name>', 'its tube')
-    .option('--partition <index>', 'only in this partition of the topic')
+  for (const [verb, description] of namedCommands) {
+    const examples = [`${verb} report --topic reports`, `${verb} sweep --tube cleanup`]
+    add(`${verb} <name>`, description, examples, commands => commands[`${verb}Schedule`])
+      .option('--topic <name>', 'its topic')
+      .option('--tube <name>', 'its tube')
+      .option('--partition <index>', 'only in this partition of the topic')
+  }
 }

@@ -1,21 +1,24 @@
 /** Formats schedules as text. Times are shown on the clocks of each schedule's time zone. */
 import { exactDuration } from '../../base/text/units.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
-import type { JobSchedule } from '../../client/schedules/job-schedules.ts'
-import type { Schedule } from '../../client/schedules/schedule.ts'
+import type { JobSchedule, ScheduledJob } from '../../client/schedules/job-schedules.ts'
+import type { Schedule, ScheduleWithMessage } from '../../client/schedules/schedule.ts'
+import { childTrees, type Tree } from '../../client/schedules/scheduled-flow.ts'
+import { bytesAsJson, contentAsJson } from '../terminal/output.ts'
 import { Table } from '../terminal/table.ts'
 
 export type AnySchedule = Schedule | JobSchedule
+export type FullSchedule = ScheduleWithMessage | JobSchedule & { readonly job: ScheduledJob }
 
 export function scheduleAsLines (schedule: AnySchedule): string[] {
-  const { name, nextRuns, timing: { windowMs, missed, overlap }, lastRun, droppedTicks } = schedule
+  const { name, timing: { windowMs, missed, overlap }, lastRun, droppedTicks } = schedule
   const older = missed === 'once' ? 'older ones merge into one run' : 'older ones are dropped'
   return [
     `${name}: ${ticksText(schedule)}, to ${placeText(schedule)}`,
-    `  next runs: ${nextRuns.map(({ localTime }) => localTime).join(', ')}`,
+    `  next runs: ${nextRunTexts(schedule).join(', ')}`,
     ...lastRun === null ? [] : [`  last run: ${lastRunText(schedule)}; dropped ticks: ${droppedTicks}`],
     `  after an outage, ticks run that are less than ${exactDuration(windowMs)} late; ${older}`,
-    ...overlap === 'skip' ? ['  a tick is dropped while the last job is ready, delayed or reserved'] : []
+    ...overlap === 'skip' ? ['  a tick is dropped while the last job is waiting or running'] : []
   ]
 }
 
@@ -24,13 +27,59 @@ export function schedulesAsText (schedules: readonly AnySchedule[], jobs: readon
   const states = new Map(jobs.filter(({ state }) => state !== 'unknown').map(({ id, state }) => [id, state]))
   const table = new Table(['name', 'to', 'ticks', 'next runs', 'last run', 'dropped'])
   for (const schedule of schedules) {
-    const { name, nextRuns: [first, ...later], droppedTicks } = schedule
+    const { name, droppedTicks } = schedule
+    const [first, ...later] = nextRunTexts(schedule)
     const lastRun = lastRunText(schedule, states)
-    table.push([name, placeText(schedule), ticksText(schedule), first!.localTime, lastRun, droppedTicks])
-    for (const { localTime } of later) table.push(['', '', '', localTime, '', ''])
+    table.push([name, placeText(schedule), ticksText(schedule), first!, lastRun, droppedTicks])
+    for (const localTime of later) table.push(['', '', '', localTime, '', ''])
   }
   return table.toString()
 }
+
+export function contentAsLines (schedule: FullSchedule): string[] {
+  if ('job' in schedule) {
+    const linesOf = (job: Tree<ScheduledJob>): string[] =>
+      [
+        `job in ${job.tube} (${optionsText(job)}): ${bytesText(job.body)}`,
+        ...job.children.flatMap(linesOf)
+      ].map(line => `  ${line}`)
+    return linesOf({ ...schedule.job, children: childTrees(schedule.job, job => job) })
+  }
+  return [
+    ...schedule.key === null ? [] : [`  key: ${bytesText(schedule.key)}`],
+    ...schedule.headers.map(({ key, value }) => `  header ${key}: ${bytesText(value)}`),
+    `  message: ${bytesText(schedule.value)}`
+  ]
+}
+
+export function scheduleAsJson (schedule: FullSchedule): object {
+  if (!('job' in schedule)) return { ...schedule, key: undefined, value: undefined, ...contentAsJson(schedule) }
+  const jobOf = ({ body, flow, ...job }: ScheduledJob): object => ({
+    ...job,
+    ...bytesAsJson('body', body),
+    onChildFailure: flow?.onChildFailure
+  })
+  const children = childTrees(schedule.job, ({ parent: _, ...job }) => jobOf(job))
+  return { ...schedule, job: { ...jobOf(schedule.job), children } }
+}
+
+function bytesText (bytes: Uint8Array | null): string {
+  const { text, textBase64 } = bytesAsJson('text', bytes)
+  return text === undefined ? `base64 ${textBase64}` : String(text)
+}
+
+function optionsText ({ priority, key, flow, ...job }: ScheduledJob & { readonly delayMs?: number }): string {
+  const spans = { delay: job.delayMs, ttr: job.ttrMs, keep: job.keepMs, 'keep failed': job.keepFailedMs }
+  return [
+    `priority ${priority}`,
+    ...Object.entries(spans).flatMap(([name, ms]) => ms ? `${name} ${exactDuration(ms)}` : []),
+    ...key === undefined ? [] : [`key ${key}`],
+    ...flow?.onChildFailure === 'run' ? ['runs even if children fail'] : []
+  ].join(', ')
+}
+
+const nextRunTexts = ({ isPaused, nextRuns }: AnySchedule): string[] =>
+  isPaused === true ? ['none, it is paused'] : nextRuns.map(({ localTime }) => localTime)
 
 const placeText = (schedule: AnySchedule): string =>
   'tube' in schedule ? `tube ${schedule.tube}` : `topic ${schedule.topic}/${schedule.partition}`

@@ -40,7 +40,7 @@ import { messageToSendProblem, namedPartition, produceFields } from '../producer
 import { type AnySerializers, checkSerializers, serialized, type SerializerOptions } from '../producer/serializers.ts'
 import { type ScheduleTiming, timingOf } from '../schedule-timing.ts'
 import type { MessageSchedules } from '../schedules/message-schedules.ts'
-import type { Schedule, ScheduleName } from '../schedules/schedule.ts'
+import type { Schedule, ScheduleName, ScheduleWithMessage } from '../schedules/schedule.ts'
 import { warnOnce } from '../warnings.ts'
 
 /** One of the predefined delays, given by its duration or by its level from 1 to 18. */
@@ -322,16 +322,57 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
 
   /**
    * Deletes a schedule. No tick runs after the call has returned.
-   * @returns false if there is no such schedule, which may also be because a retry found it deleted already
+   * @returns false if there is no such schedule
    *
    * @example await delayed.deleteSchedule({ topic: 'reports', name: 'report' })
    */
   async deleteSchedule (schedule: ScheduleName, options?: CallOptions): Promise<boolean> {
-    requireObject('schedule', schedule, "{ topic: 'reports', name: 'report' }")
-    const problem = topicProblem(schedule.topic) ?? nameProblem(schedule.name) ??
-      optionsProblem(options, callOptionNames)
-    if (problem !== undefined) throw problem
-    return await unlessAborted(options?.signal, () => this.#parts.use(({ schedules }) => schedules.delete(schedule)))
+    return await this.#withSchedule(schedule, options, schedules => schedules.delete(schedule))
+  }
+
+  /**
+   * Returns a schedule with its message, or undefined if there is none.
+   *
+   * @example console.log(String((await delayed.getSchedule({ topic: 'reports', name: 'report' }))?.value))
+   */
+  async getSchedule (schedule: ScheduleName, options?: CallOptions): Promise<ScheduleWithMessage | undefined> {
+    return await this.#withSchedule(schedule, options, schedules => schedules.find(schedule))
+  }
+
+  /**
+   * Pauses a schedule. The ticks during a pause never run, and a schedule that is set again stays paused.
+   * @throws RingMQError  NOT_FOUND
+   *
+   * @example await delayed.pauseSchedule({ topic: 'reports', name: 'report' })
+   */
+  async pauseSchedule (schedule: ScheduleName, options?: CallOptions): Promise<void> {
+    if (!await this.#withSchedule(schedule, options, all => all.setPaused(schedule, true))) throw noSchedule(schedule)
+  }
+
+  /**
+   * Lets a paused schedule go on with its next tick.
+   * @throws RingMQError  NOT_FOUND
+   *
+   * @example await delayed.resumeSchedule({ topic: 'reports', name: 'report' })
+   */
+  async resumeSchedule (schedule: ScheduleName, options?: CallOptions): Promise<void> {
+    if (!await this.#withSchedule(schedule, options, all => all.setPaused(schedule, false))) throw noSchedule(schedule)
+  }
+
+  /**
+   * Sends a schedule's message now, even if the schedule is paused. Its next tick stays.
+   * @returns the message's offset in each partition that has the schedule
+   * @throws RingMQError  NOT_FOUND
+   *
+   * @example await delayed.triggerSchedule({ topic: 'reports', name: 'report' })
+   */
+  async triggerSchedule (
+    schedule: ScheduleName,
+    options?: CallOptions
+  ): Promise<Array<{ partition: number, offset: number }>> {
+    const sent = await this.#withSchedule(schedule, options, schedules => schedules.trigger(schedule))
+    if (sent.length === 0) throw noSchedule(schedule)
+    return sent
   }
 
   /**
@@ -345,6 +386,18 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     const problem = optionsProblem(options, statsOptionNames) ?? (topic === undefined ? undefined : topicProblem(topic))
     if (problem !== undefined) throw problem
     return await unlessAborted(signal, () => this.#parts.use(({ schedules }) => schedules.list(topic)))
+  }
+
+  async #withSchedule<T> (
+    schedule: ScheduleName,
+    options: CallOptions | undefined,
+    call: (schedules: MessageSchedules) => Promise<T>
+  ): Promise<T> {
+    requireObject('schedule', schedule, "{ topic: 'reports', name: 'report' }")
+    const problem = topicProblem(schedule.topic) ?? nameProblem(schedule.name) ??
+      optionsProblem(options, callOptionNames)
+    if (problem !== undefined) throw problem
+    return await unlessAborted(options?.signal, () => this.#parts.use(({ schedules }) => call(schedules)))
   }
 
   /** This method is not async, to save a promise on a path that may run 100,000 times a second. */
@@ -431,3 +484,6 @@ function nameProblem (name: unknown): RingMQError | undefined {
 
 const ownNameProblem = (name: OwnName): RingMQError | undefined =>
   topicProblem(name?.topic) ?? keyProblem('ownId', name.ownId) ?? optionalKeyProblem('partitionBy', name.partitionBy)
+
+const noSchedule = ({ topic, name }: ScheduleName): RingMQError =>
+  new RingMQError('NOT_FOUND', `topic ${topic} has no schedule ${JSON.stringify(name)}`)

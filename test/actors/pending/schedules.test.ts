@@ -17,6 +17,7 @@ const set = (name: string, timing: JobScheduleTiming, tube = ''): object => ({
   template: { ...plain, value: Buffer.from(name), tube, ttrMs: tube === '' ? 0 : 1000 }
 })
 const list = { kind: 'list-schedules', after: '', tube: '' }
+const control = (action: string): object => ({ kind: 'control-schedule', name: 'sweep', tube: '', action })
 
 const ticksAt = (node: Replying): number[] =>
   node.batches().filter(({ bytes }) => !isControl(bytes, 0))
@@ -95,6 +96,64 @@ t.test('a deployment waits for the tick in flight, and a deposed leader rejects 
   const lost = jobs.send({ kind: 'delete-schedule', name: 'sweep', tube: '' })
   await cluster.until(() => lost() !== undefined, 'the rejection')
   t.equal(lost().errorCode, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  await jobs.done()
+})
+
+t.test('a repeated call changes nothing at the next leader, and its receipt takes no capacity and expires', async t => {
+  const jobs = await setUpJobs({ settings: { 'ringmq.pending.max': '2' } })
+  const requests = [set('sweep', { every: '3650d' }, 'a'), control('pause'), control('trigger'), {
+    kind: 'delete-schedule',
+    name: 'sweep',
+    tube: ''
+  }]
+    .map((request, sequence) => ({ ...request, retry: { sender: 'anna', sequence, ageMs: 0, timeoutMs: 1000 } }))
+  const inFlight = [...requests, ...requests].map(request => jobs.send(request))
+  await jobs.cluster.until(() => inFlight.every(response => response() !== undefined), 'the responses')
+  t.same(inFlight.map(response => response().run ?? 0), [0, 0, 1, 0, 0, 0, 1, 0])
+  await jobs.failOver()
+  t.match(await jobs.call(requests[0]!), { isRepeated: true, schedules: [{ name: 'sweep' }] })
+  t.same((await jobs.call(list)).schedules, [])
+  await jobs.call(set('sweep', { every: '3650d' }, 'a'))
+  for (const [index, request] of requests.entries()) {
+    t.match(await jobs.call(request), { isRepeated: true, run: Number(index === 2) })
+  }
+  t.match((await jobs.call(list)).schedules, [{ isPaused: false, lastRun: -1 }])
+  t.equal((await jobs.call(control('trigger'))).errorCode, ErrorCode.POLICY_VIOLATION)
+  await jobs.cluster.run(130_000)
+  t.match(await jobs.call(requests[1]!), { schedules: [{ isPaused: true }] })
+  await jobs.done()
+})
+
+t.test('a new leader goes on with the backlog, and a clock that is set back is logged', async t => {
+  const jobs = await setUpJobs()
+  const [{ nextTicks }] = (await jobs.call(set('sweep', { every: '1d', window: '3d' }, 'a'))).schedules
+  jobs.cluster.aheadMs = nextTicks[1].atMs - jobs.cluster.scheduler.clock.wallMs()
+  await jobs.cluster.run(6000)
+  await jobs.failOver()
+  t.match((await jobs.call(list)).schedules, [{ lastTick: nextTicks[0], droppedTicks: 0 }])
+  await jobs.finish(1, 0, 'deleted')
+  await jobs.cluster.run(200)
+  t.match((await jobs.call(list)).schedules, [{ lastTick: nextTicks[1], droppedTicks: 0 }])
+  jobs.cluster.aheadMs -= 7_200_000
+  await jobs.cluster.run(6000)
+  t.match(jobs.cluster.scheduleWarnings, { length: 1, 0: /the clock was set back .* waits until/ })
+  await jobs.done()
+})
+
+t.test('a cluster with older brokers refuses what those could not replay', async t => {
+  const jobs = await setUpJobs({ featureLevel: 13 })
+  const request = set('sweep', { every: '3650d' }, 'a') as { template: object }
+  await jobs.call(request)
+  const end = jobs.leader.log.logEndOffset
+  const changed = [{ tube: 'b' }, { keepFailedMs: 1 }, { onChildFailure: 1 }].map(more => ({
+    ...request,
+    template: { ...request.template, ...more }
+  }))
+  for (const refused of [control('pause'), control('trigger'), ...changed]) {
+    t.match(await jobs.call(refused), { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage: /feature level 14/ })
+  }
+  t.match(await jobs.call(control('show')), { template: { tube: 'a' } })
+  t.equal(jobs.leader.log.logEndOffset, end)
   await jobs.done()
 })
 

@@ -34,6 +34,9 @@ t.test('timings as people write them', async t => {
     [{ every: 5 }, /not 5 ms/],
     [{ cron: '0 0 9 * * * 2027' }, /not 7/],
     [{ cron: '0 12 * * ? *' }, /have no year/],
+    [{ cron: '0 18 ? * 2-6 *' }, /the hour cannot be \?.*have no year/],
+    [{ cron: '0 18 ? * MON-FRI 2027' }, /have no year/],
+    [{ cron: '? 18 * * *' }, /the minute cannot be/],
     [{ cron: '09:30 * * * *' }, /30 9 \* \* \*/],
     [{ cron: '@every 5m' }, /use every/],
     [{ cron: '0 9 * * *|x' }, /illegal characters/],
@@ -99,6 +102,32 @@ t.test('a long outage merges into its last tick', async t => {
       ['01-02T23:59', droppedTicks, '01-03T00:00']
     )
   }
+})
+
+t.test('missed ticks are counted as by stepping through them, with far fewer searches', async t => {
+  const zones = [
+    changing('03-28T01:00', 1, 2),
+    changing('03-28T01:00', 2, 1),
+    changing('03-28T01:00', -2, -1),
+    hours(5.75)
+  ]
+  for (const cron of ['*/20 * * * *', '10,30 0-3,23 * * SAT', '5,50 15,30 1-3 * * *', '* 0-9 2 * * *']) {
+    for (const zone of zones) {
+      const table = tableOf({ cron }, zone)
+      const all = [table.start(at('03-26T13:07'))]
+      while (all.at(-1)!.dueMs < at('03-29T00:20')) all.push(table.next(all.at(-1)!))
+      const ends = ['03-28T00:05:30', '03-28T01:00', '03-28T01:40', '03-29T00:19'].map(at)
+      const counts = ends.map(endMs => all.findIndex(({ dueMs }) => dueMs > endMs))
+      t.same(
+        ends.map(endMs => table.lastUntil(all[0]!, endMs)).map(({ last, count }) => [last.dueMs, count]),
+        counts.map(count => [all[count - 1]!.dueMs, Math.min(count, 1000)])
+      )
+    }
+  }
+  const table = tableOf({ cron: '* * * * *' }, hours(1))
+  const searches = t.capture(table, 'after', table.after)
+  t.equal(shown(table.step(table.start(at('01-01T00:00')), at('12-01T12:00:30')).tickMs), '12-01T11:59')
+  t.ok(searches().length < 40)
 })
 
 t.test('setting a schedule again, and a clock that was wrong', async t => {

@@ -31,6 +31,7 @@ t.test('an operator sets, watches and deletes schedules', async t => {
   const metrics = async (): Promise<string> => await (await fetch(`http://${broker.address}/metrics`)).text()
   await until(async () => /^ringmq_schedules\S* 2$/m.test(await metrics()), 'the gauge counts both schedules')
   t.match(await metrics(), /^ringmq_schedule_runs_total\S* 2$[^]*^ringmq_schedule_dropped_ticks_total\S* 2$/m)
+  t.match(await metrics(), /^ringmq_schedule_missed_ticks\S* 2$/m)
 
   for (
     const [args, code, stderr] of [
@@ -46,10 +47,30 @@ t.test('an operator sets, watches and deletes schedules', async t => {
   const setSweep = async (tube: string): Promise<string> =>
     (await run('set', 'sweep', '--tube', tube, '--every', '1h')).stderr
   t.equal(await setSweep('cleanup'), '')
-  t.match(await setSweep('other'), /^moved sweep from tube cleanup/)
-  t.match(await setSweep('cleanup'), /^moved sweep from tube other/)
+  t.match(await setSweep('other'), /the one of "cleanup" keeps running/)
+  t.match(await run('delete', 'sweep', '--tube', 'other'), { code: 0 })
+  for (const verb of ['show', 'pause', 'resume', 'trigger', 'delete']) {
+    t.match(await run(verb, 'sweep', '--tube', 'other'), { code: 4, stderr: /tube other has no schedule sweep/ })
+    t.match(await run(verb, 'sweep', '--topic', 'reports'), { code: 4 })
+  }
 
-  t.match(await run('delete', 'sweep', '--tube', 'other'), { code: 4, stderr: /tube other has no schedule sweep/ })
+  const [sweep, report, body] = [
+    ['sweep', '--tube', 'cleanup'],
+    ['report', '--topic', 'reports'],
+    '{"id":1541815603606036481}'
+  ]
+  const flow = `${t.testdir({ flow: `{"tube": "cleanup", "children": [{"tube": "parts", "body": ${body}}]}` })}/flow`
+  t.match(await run('set', 'sweep', '--flow', flow, '--every', '1h', '--ttr', '1m'), { code: 2, stderr: /exclude/ })
+  await run('set', 'sweep', '--flow', flow, '--every', '1h')
+  await run('set', ...report, '--every', '1h', '--message', body, '--header', 'to=anna', '--header', 'to=ben')
+  for (const schedule of [sweep, report]) await run('pause', ...schedule)
+  await broker.clock.advance('3h')
+  t.match(await run('trigger', ...sweep), { code: 0, stdout: /^3\n$/ })
+  t.match((await run('show', ...sweep)).stdout, /it is paused[^]*job 3[^]*\n {4}job in parts \(.*\): .*036481}/)
+  t.match(JSON.parse((await run('show', ...sweep, '--json')).stdout), { isPaused: true, job: { children: [{ body }] } })
+  t.match(await run('trigger', ...report), { code: 0, stdout: /^sent to partition 0 at offset/ })
+  await run('resume', ...report)
+  t.match((await run('show', ...report)).stdout, /runs: \S+ 07:00[^]*to: anna\n.*to: ben\n {2}message: .*036481}/)
   t.match(await run('delete', 'sweep', '--tube', 'cleanup'), { code: 0 })
   t.match(await run('delete', 'report', '--topic', 'reports'), { code: 0 })
   t.match(await run('list'), { code: 0, stdout: 'there are no schedules\n' })

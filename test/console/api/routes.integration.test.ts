@@ -67,8 +67,38 @@ t.test('schedules are set, listed and deleted', async t => {
   const first = await ok('GET /schedules?limit=1')
   t.match(first, { total: 2, items: [{ name: nasty, lastRun: { offset: Number, jobId: null } }] })
   t.match(await ok(`GET /schedules?cursor=${first.cursor}`), { items: [{ name: 'sweep' }], cursor: null })
+  const other = '/tubes/unscheduled/schedules/sweep'
+  const children = [{
+    tube: 'scheduled',
+    body: { base64: '/w==' },
+    delay: '90s',
+    children: [{ tube: 'scheduled', body: '1' }]
+  }]
+  await ok(`PUT ${other}`, { cron: '@yearly', body: 'all', keepFailed: '1d', children })
+  const flow = await ok(`GET ${other}`)
+  t.has(flow, { body: { text: 'all' }, keepFailedMs: 86_400_000, onChildFailure: 'fail', children })
+  await ok(`PUT ${other}`, { cron: '@yearly', body: 'all', keepFailed: '1d', children: flow.children })
+  t.same(await ok(`GET ${other}`), flow)
+  t.match(await ok(`GET /schedules?cursor=${(await ok('GET /schedules?limit=2')).cursor}`), {
+    items: [{ tube: 'unscheduled' }]
+  })
+  await ok(`DELETE ${other}`)
+  for (const path of [ofTopic, ofTube]) await ok(`POST ${path}/pause`)
+  const [{ items: [{ offset }] }, { id }] = [await ok(`POST ${ofTopic}/trigger`), await ok(`POST ${ofTube}/trigger`)]
+  t.match(await ok(`GET ${ofTopic}`), {
+    isPaused: true,
+    lastRun: { offset },
+    value: { text: '1' },
+    headers: [{ name: 'a' }]
+  })
+  await ok(`POST ${ofTube}/resume`)
+  t.match(await ok(`GET ${ofTube}`), { isPaused: false, lastRun: { jobId: id }, body: { text: 'go' } })
+  await ok(`POST /jobs/${id}/delete`)
   for (const path of [ofTopic, ofTube]) {
     t.same([(await api(`DELETE ${path}`)).status, (await api(`DELETE ${path}`)).status], [204, 404])
+    for (const call of [`GET ${path}`, `POST ${path}/pause`, `POST ${path}/trigger`]) {
+      t.equal((await api(call)).status, 404)
+    }
   }
   await client.admin().deleteTopic('scheduled')
 })

@@ -111,7 +111,7 @@ const tasks: Record<string, Task> = {
     await tab.control('Close').click()
   },
 
-  async 'creates a schedule after a preview, edits and deletes it' (t, { tab, queue }) {
+  async 'creates a schedule after a preview, edits, pauses, runs and deletes it' (t, { tab, queue }) {
     await tab.go('Schedules', 'Create schedule')
     await tab.action.getByLabel('Each run is').selectOption('A job')
     await tab.fill({ Tube: 'reports', Cron: '0 9 29 2 *', 'Time zone': 'Asia/Tokyo', Name: '<b>leap', Body: 'all' })
@@ -119,12 +119,24 @@ const tasks: Record<string, Task> = {
     t.same(await queue.listSchedules(), [])
     await tab.submit('Create')
     await tab.page.getByRole('cell', { name: '-02-29 09:00:00' }).waitFor()
+    const job = { topic: 'reports', body: 'all\r\n', priority: 7, children: [{ topic: 'reports', body: 'part' }] }
+    await queue.setSchedule('<b>leap', job, { cron: '0 9 29 2 *', timeZone: 'Asia/Tokyo' })
+    const before = (await queue.getSchedule('<b>leap'))!
     await tab.control('<b>leap').click()
     await tab.control('Edit').click()
-    await tab.fill({ Cron: '0 8 29 2 *', Body: 'all', 'Type the name to confirm': '<b>leap' })
+    t.equal(await tab.action.getByLabel('Body').inputValue(), 'all\n')
+    await tab.fill({ Cron: '0 8 29 2 *', 'Type the name to confirm': '<b>leap' })
     await tab.submit('Replace')
     const timing = { cron: '0 8 29 2 *', timeZone: 'Asia/Tokyo', windowMs: 60_000, overlap: 'skip' }
     t.has(await queue.listSchedules(), [{ name: '<b>leap', topic: 'reports', timing }])
+    await tab.control('Pause').click()
+    await tab.submit('Pause schedule')
+    await tab.control('Run now').click()
+    await tab.submit('Run schedule')
+    await tab.control('Resume').waitFor()
+    const after = (await queue.getSchedule('<b>leap'))!
+    t.strictSame([after.job, after.flow, after.isPaused], [before.job, before.flow, true])
+    t.equal(await queue.cancel(after.lastRun!.jobId), true)
     await tab.control('Delete').click()
     await tab.submit('Delete schedule')
     await tab.page.getByText('No schedules yet').waitFor()

@@ -1,10 +1,11 @@
 /**
  * Sets a few schedules of messages or of jobs, as deployments do: mostly with the timing that they have, sometimes with
- * another one. Now and then it deletes one.
+ * another one. Now and then it deletes, pauses or triggers one.
  */
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { jobsTopic } from '../../../src/base/domain/internal-topics.ts'
 import type { Timing } from '../../../src/base/timing/timing.ts'
+import { scheduleControl } from '../../../src/protocol/apis/schedule-control.ts'
 import { scheduleDelete } from '../../../src/protocol/apis/schedule-delete.ts'
 import { scheduleSet } from '../../../src/protocol/apis/schedule-set.ts'
 import type { Invariant } from '../invariant.ts'
@@ -27,6 +28,7 @@ export class Scheduler {
   readonly #isOfJobs: boolean
   readonly #timings: Timing[]
   #turn = 0
+  #calls = 0
   #isStopped = false
 
   constructor (options: SchedulerOptions) {
@@ -44,13 +46,26 @@ export class Scheduler {
     const next = (): void => {
       client.later(this.#turn < schedulesCount ? 0 : 8 * pauseMs * client.random.next(), () => this.start())
     }
-    if (!isFirst && client.random.next() < 0.1) return calls.call(client, scheduleDelete, 0, where, next)
+    const draw = isFirst ? 1 : client.random.next()
+    if (draw < 0.1) return calls.call(client, scheduleDelete, 0, where, next)
+    if (draw < 0.25) {
+      return this.#control(where, draw < 0.2 ? ['trigger', 'show'] : ['pause', 'trigger', 'resume'], next)
+    }
     if (!isFirst && client.random.next() < 0.3) this.#timings[index] = this.#drawTiming(index)
     this.#set(where, this.#timings[index]!, next)
   }
 
   stop (): void {
     this.#isStopped = true
+  }
+
+  #control (where: { topic: string, name: string }, [action, ...later]: readonly string[], done: () => void): void {
+    const { client, calls, pauseMs } = this.#options
+    if (action === undefined) return done()
+    const retry = { sender: client.name, sequence: ++this.#calls, ageMs: 0, timeoutMs: 0 }
+    calls.call(client, scheduleControl, 0, { ...where, action, retry }, () => {
+      client.later(pauseMs, () => this.#control(where, later, done))
+    })
   }
 
   #set (where: { topic: string, name: string }, timing: Timing, done: () => void): void {

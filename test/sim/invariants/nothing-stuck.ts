@@ -38,6 +38,8 @@ export function undoneIn (rows: Step['rows'], tubes: readonly string[], dateMs: 
 function problemOf (id: number, row: PlainRow, rows: Step['rows'], dateMs: number): string | undefined {
   const { state, due, optional } = row
   if (state === RowState.signal || state === RowState.open || state === RowState.reserved) return 'is unresolved'
+  // A receipt has no rule, and is removed up to a minute after it has expired.
+  if (state === RowState.schedule && (optional.isPaused === 1 || optional.rule === undefined)) return undefined
   if (state === RowState.schedule && optional.sinceMs! > dateMs + aheadMsMax) return 'is hours ahead of the clock'
   if (state === RowState.limits || state === RowState.receipt) return undefined
   const parent = parentOf(rows, row)

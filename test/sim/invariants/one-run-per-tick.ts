@@ -1,7 +1,7 @@
 /**
  * Each tick of a schedule runs once, in the step that moves the schedule past it, or is dropped by a policy and
  * counted. Setting a schedule again moves it only if its ticks change. A schedule goes back only if a wrong clock has
- * put it hours ahead.
+ * put it hours ahead. The ticks of an outage wait for each other, and a paused schedule runs only when it is triggered.
  *
  * The ticks are computed here by arithmetic, because the clients' cron expressions only step through seconds.
  */
@@ -74,7 +74,7 @@ export class OneRunPerTick implements Invariant {
     let runs = runsOf(step)
     for (const one of step.entries) {
       if ((one.row ?? one.after)?.tube !== '') this.#followJob(one)
-      if ((one.row ?? one.after)?.state !== RowState.schedule) continue
+      if ((one.row ?? one.after)?.optional.rule === undefined) continue
       const name = (one.row ?? one.after)!.optional.name!
       const own = runs.filter(run => run.name === name)
       runs = runs.filter(run => run.name !== name)
@@ -111,11 +111,25 @@ export class OneRunPerTick implements Invariant {
       history.lastJob = undefined
       return allowRepeats(history)
     }
-    if (type !== ControlType.change) return problemOfSetting(row, after, rest.dateMs)
+    if (type !== ControlType.change) return problemOfSetting(row, after, rest)
     const move = { ...rest, row: row!, after }
+    if (row!.optional.isPaused !== after.optional.isPaused) return problemOfPause(history, move)
+    if (after.due === row!.due) return this.#problemOfStandstill(history, move)
+    if (row!.optional.isPaused === 1) return 'ticks during its pause'
     if (after.due > row!.due) return this.#problemOfTicks(history, move)
-    const isAhead = row!.optional.sinceMs! > after.due - periodOf(timingOf(after)) + aheadMsMax
-    return isAhead && move.runs.length === 0 ? allowRepeats(history) : `goes from ${row!.due} to ${after.due}`
+    return wasAhead(row!, after) && move.runs.length === 0
+      ? allowRepeats(history)
+      : `goes from ${row!.due} to ${after.due}`
+  }
+
+  /** Only a trigger runs without moving on, at a time that is no tick. */
+  #problemOfStandstill (history: History, { row, after, runs: [run, second] }: Move): string | undefined {
+    if (row.optional.droppedTicks !== after.optional.droppedTicks) return 'drops a tick without moving on'
+    if (run === undefined) return undefined
+    if (second !== undefined || isTick(timingOf(row), run.tickMs)) return `runs ${run.tickMs} without moving on`
+    history.ran.set(run.tickMs, { mayRepeat: true })
+    if (run.job !== -1) this.#jobs.set(run.job, history.lastJob = { isActive: true, inactiveMs: Infinity })
+    return undefined
   }
 
   #problemOfTicks (history: History, move: Move): string | undefined {
@@ -130,8 +144,11 @@ export class OneRunPerTick implements Invariant {
     }
     const isOwed = (tickMs: number): boolean =>
       dateMs - tickMs < timing.windowMs || (timing.missed === 'once' && runs.length === 0 && tickMs === ticks.at(-1))
-    const lost = ticks.find(tickMs => isOwed(tickMs) && !runs.some(run => run.tickMs === tickMs))
-    if (lost !== undefined && !history.ran.has(lost) && !this.#mayOverlap(history, move)) return `drops ${lost}`
+    const { backlogMs = 0, freshMs = 0 } = timing.overlap === 'skip' ? row.optional : {}
+    const mayOverlap = (tickMs: number): boolean =>
+      row.due <= backlogMs ? tickMs > backlogMs && tickMs < freshMs : this.#mayOverlap(history, move)
+    const lost = ticks.find(tickMs => isOwed(tickMs) && !runs.some(run => run.tickMs === tickMs) && !mayOverlap(tickMs))
+    if (lost !== undefined && !history.ran.has(lost)) return `drops ${lost}`
     for (const run of runs) {
       const problem = ticks.includes(run.tickMs) ? this.#run(history, run, move) : 'which it does not pass'
       if (problem !== undefined) return `runs ${run.tickMs}, ${problem}`
@@ -149,7 +166,9 @@ export class OneRunPerTick implements Invariant {
     const { windowMs, missed, overlap } = timingOf(row)
     if (history.ran.get(tickMs)?.mayRepeat === false) return 'which has run before'
     history.ran.set(tickMs, { mayRepeat: false })
-    const isLongMissed = dateOf(step.entry) - (missed === 'skip' ? tickMs : after.due) > windowMs + slackMs
+    const { backlogMs = 0 } = row.optional
+    const judgedMs = row.due <= backlogMs ? Math.min(backlogMs, dateOf(step.entry)) : dateOf(step.entry)
+    const isLongMissed = judgedMs - (missed === 'skip' ? tickMs : after.due) > windowMs + slackMs
     if (isLongMissed && this.#promises.soundFromMs() < step.appendedMs) return `against the policy ${missed}`
     if (job === -1) return undefined
     const overlaps = overlap === 'skip' && history.lastJob?.inactiveMs === Infinity
@@ -162,6 +181,17 @@ function allowRepeats ({ ran }: History): undefined {
   for (const run of ran.values()) run.mayRepeat = true
   return undefined
 }
+
+function problemOfPause (history: History, { row, after, runs }: Move): string | undefined {
+  const dropped = (after.optional.droppedTicks ?? 0) - (row.optional.droppedTicks ?? 0)
+  if (runs.length > 0) return 'runs when it is paused or resumed'
+  if (row.optional.isPaused === 1 && dropped > 0) return 'counts the ticks of its pause as dropped'
+  if (after.due >= row.due) return undefined
+  return wasAhead(row, after) ? allowRepeats(history) : `goes from ${row.due} to ${after.due}`
+}
+
+const wasAhead = (row: PlainRow, after: PlainRow): boolean =>
+  row.optional.sinceMs! > after.due - periodOf(timingOf(after)) + aheadMsMax
 
 function runsOf ({ data, entries }: TimedStep): Run[] {
   const messages = (data === undefined || data.producerId >= 0 ? [] : messagesOf(data))
@@ -177,13 +207,25 @@ function runsOf ({ data, entries }: TimedStep): Run[] {
   return [...messages, ...jobs]
 }
 
-function problemOfSetting (row: PlainRow | undefined, after: PlainRow, dateMs: number): string | undefined {
+function problemOfSetting (
+  row: PlainRow | undefined,
+  after: PlainRow,
+  { dateMs, step }: Pick<Move, 'dateMs' | 'step'>
+): string | undefined {
+  const entryMs = dateOf(step.entry)
   const timing = timingOf(after)
   const ticksOf = ({ cron, timeZone, everyMs, offsetMs }: Timing): string => [cron, timeZone, everyMs, offsetMs].join()
+  if (row !== undefined && row.optional.isPaused !== after.optional.isPaused) return 'is set again, and loses its pause'
   if (row !== undefined && ticksOf(timingOf(row)) === ticksOf(timing)) {
     return localOf(row) === localOf(after)
       ? undefined
       : `is set again, and moves from ${localOf(row)} to ${localOf(after)}`
+  }
+  // A leader with a later clock may have left `sinceMs`, so the tick must be overdue by the entry's date too.
+  if (row !== undefined && row.optional.isPaused !== 1 && row.due <= Math.min(after.optional.sinceMs!, entryMs)) {
+    const isKept = after.due >= row.due && after.due <= dateMs &&
+      (after.due === row.due || isTick(timingOf(row), after.due))
+    return isKept ? undefined : `is set at ${dateMs}, and loses its overdue tick ${row.due}`
   }
   const sinceMs = row?.optional.sinceMs ?? 0
   const isRight = isTick(timing, after.due) && after.due > sinceMs &&
@@ -198,7 +240,7 @@ function ticksBetween (row: PlainRow, after: PlainRow): number[] | undefined {
   const isLocal = timing.cron !== '' && timing.cron.split(' ')[2] !== '*'
   const lagMs = isLocal ? Math.max(0, (row.optional.utcOffsetMs ?? 0) - (after.optional.utcOffsetMs ?? 0)) : 0
   const ticks = [row.due]
-  let tickMs = tickAfter(timing, row.due + lagMs)
+  let tickMs = tickAfter(timing, Math.max(row.due + lagMs, row.optional.sinceMs ?? 0))
   for (; tickMs < after.due; tickMs += periodOf(timing)) ticks.push(tickMs)
   return tickMs === after.due ? ticks : undefined
 }

@@ -14,12 +14,7 @@ const childSchema = v.strictObject(schemas.flowJob)
 
 export const jobResultRoutes = [
   route(schemas.putFlow, async ({ jobs }, { body: { onChildFailure, ownId, ...root } }) => {
-    const flow = flattenFlow(root, {
-      read: (node, path) =>
-        path === '' ? flowNode(root, ownId) : flowNode({ keepFailed: root.keepFailed, ...checkChild(node, path) }),
-      errorOf: invalid
-    })
-    return (await jobs.put(flow.map(job => ({ ...job, onChildFailure })))).at(-1)!
+    return (await jobs.put(flowOf(root, onChildFailure, ownId))).at(-1)!
   }),
 
   route(schemas.getStatus, async (door, { params: { id }, query }) => {
@@ -52,6 +47,15 @@ export const jobResultRoutes = [
 ]
 
 type FlowJob = v.InferOutput<typeof childSchema>
+
+export function flowOf (root: FlowJob, onChildFailure: 'fail' | 'run', ownId?: string): NewJob[] {
+  const flow = flattenFlow(root, {
+    read: (node, path) =>
+      path === '' ? flowNode(root, ownId) : flowNode({ keepFailed: root.keepFailed, ...checkChild(node, path) }),
+    errorOf: invalid
+  })
+  return flow.map(job => ({ ...job, onChildFailure }))
+}
 
 function checkChild (node: unknown, path: string): FlowJob {
   const result = v.safeParse(childSchema, node, { abortEarly: true })

@@ -1,15 +1,18 @@
 /** The routes for the schedules of topics and tubes. */
 import { systemClock } from '../../../base/clock.ts'
 import { jobsTopic } from '../../../base/domain/internal-topics.ts'
+import { exactDuration } from '../../../base/text/units.ts'
 import { Timetable } from '../../../base/timing/timetable.ts'
 import { timingProblem } from '../../../base/timing/timing.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { shown } from '../../../client/errors/error.ts'
 import { timingOf } from '../../../client/schedule-timing.ts'
-import type { JobSchedule } from '../../../client/schedules/job-schedules.ts'
+import type { JobSchedule, ScheduledChild } from '../../../client/schedules/job-schedules.ts'
 import { tickOf } from '../../../client/schedules/schedule-pages.ts'
 import type { Schedule, ScheduleTick } from '../../../client/schedules/schedule.ts'
-import { bytesFrom, headersFrom } from '../bytes.ts'
+import { childTrees, scheduledFlow } from '../../../client/schedules/scheduled-flow.ts'
+import type { Door } from '../../door.ts'
+import { bytesFrom, headersFrom, showBytes, showContent } from '../bytes.ts'
 import { chunksOf, padded, pageOf, type PageQuery } from '../paging.ts'
 import { invalid, notFound } from '../problem.ts'
 import { route } from '../route.ts'
@@ -18,6 +21,7 @@ import { hasQueue } from '../survey/jobs.ts'
 import { allTotals, userTopic } from '../survey/pending.ts'
 import { explainDenial } from '../survey/rights.ts'
 import { Survey } from '../survey/survey.ts'
+import { flowOf } from './job-results.ts'
 
 const partitionsAtOnce = 64
 
@@ -55,9 +59,28 @@ export const scheduleRoutes = [
     return show(await client.delayedProducer().setSchedule(name, message, timing))
   }),
 
-  route(schemas.deleteTopicSchedule, async ({ client }, { params, query: { partition } }) => {
-    if (await client.delayedProducer().deleteSchedule({ ...params, partition })) return
-    throw notFound(`topic ${params.topic} has no schedule ${shown(params.name)}`)
+  route(schemas.getTopicSchedule, async ({ client }, { params, query }) => {
+    const found = await client.delayedProducer().getSchedule({ ...params, partition: query.partition })
+    if (found === undefined) throw notInTopic(params)
+    return { ...show(found), ...showContent(found, query) }
+  }),
+
+  route(schemas.deleteTopicSchedule, async ({ client }, { params, query }) => {
+    if (!await client.delayedProducer().deleteSchedule({ ...params, ...query })) throw notInTopic(params)
+  }),
+
+  route(schemas.pauseTopicSchedule, async ({ parts }, { params, query }) => {
+    if (!await parts.delayed.schedules.setPaused({ ...params, ...query }, true)) throw notInTopic(params)
+  }),
+
+  route(schemas.resumeTopicSchedule, async ({ parts }, { params, query }) => {
+    if (!await parts.delayed.schedules.setPaused({ ...params, ...query }, false)) throw notInTopic(params)
+  }),
+
+  route(schemas.triggerTopicSchedule, async ({ parts }, { params, query }) => {
+    const items = await parts.delayed.schedules.trigger({ ...params, ...query })
+    if (items.length === 0) throw notInTopic(params)
+    return { items }
   }),
 
   route(schemas.listTubeSchedules, async (door, { params, query }) => {
@@ -67,16 +90,57 @@ export const scheduleRoutes = [
   }),
 
   route(schemas.setTubeSchedule, async ({ jobs }, { params: { tube, name }, body }) => {
-    const { body: bytes, priority, ttr: ttrMs, key, keep: keepMs, ...timing } = body
-    const job = { tube, body: Buffer.from(bytesFrom(bytes)!), priority, ttrMs, key, keepMs }
+    const { body: bytes, priority, ttr, key, keep, keepFailed, children, onChildFailure, ...timing } = body
+    const root = { tube, body: bytes, priority, delay: 0, ttr, key, keep, keepFailed, children }
+    const job = scheduledFlow(flowOf(root, onChildFailure))
     return show(await jobs.schedules.set(name, job, timingOf(timing, 'jobs')))
   }),
 
-  route(schemas.deleteTubeSchedule, async (door, { params: { tube, name } }) => {
-    if (await hasQueue(door) && await door.jobs.schedules.delete(name, tube)) return
-    throw notFound(`tube ${shown(tube)} has no schedule ${shown(name)}`)
+  route(schemas.getTubeSchedule, async (door, { params, query }) => {
+    const { job, ...schedule } = await inTube(door, params, (name, tube) => door.jobs.schedules.find(name, tube))
+    const { body, priority, ttrMs, key = null, keepMs = null, keepFailedMs = null, flow } = job
+    const options = { priority, ttrMs, key, keepMs, keepFailedMs, onChildFailure: flow?.onChildFailure ?? null }
+    return { ...show(schedule), body: showBytes(body, query), ...options, children: childTrees(job, showChild) }
+  }),
+
+  route(schemas.deleteTubeSchedule, async (door, { params }) => {
+    await inTube(door, params, (name, tube) => door.jobs.schedules.delete(name, tube))
+  }),
+
+  route(schemas.pauseTubeSchedule, async (door, { params }) => {
+    await inTube(door, params, (name, tube) => door.jobs.schedules.setPaused(name, true, tube))
+  }),
+
+  route(schemas.resumeTubeSchedule, async (door, { params }) => {
+    await inTube(door, params, (name, tube) => door.jobs.schedules.setPaused(name, false, tube))
+  }),
+
+  route(schemas.triggerTubeSchedule, async (door, { params }) => {
+    return { id: await inTube(door, params, (name, tube) => door.jobs.schedules.trigger(name, tube)) }
   })
 ]
+
+const notInTopic = ({ topic, name }: { topic: string, name: string }): Error =>
+  notFound(`topic ${topic} has no schedule ${shown(name)}`)
+
+/** @param call  returns false or undefined if there is no such schedule */
+async function inTube<T> (
+  door: Door,
+  { tube, name }: { tube: string, name: string },
+  call: (name: string, tube: string) => Promise<T | false | undefined>
+): Promise<T> {
+  const result = await hasQueue(door) && await call(name, tube)
+  if (result === false || result === undefined) throw notFound(`tube ${shown(tube)} has no schedule ${shown(name)}`)
+  return result
+}
+
+function showChild ({ tube, body, priority, delayMs, ttrMs, key, keepMs, keepFailedMs }: ScheduledChild): object {
+  const { text, base64 } = showBytes(body, { as: 'text' })
+  const [delay, ttr, keep, keepFailed] = [delayMs, ttrMs, keepMs, keepFailedMs].map(ms =>
+    ms ? exactDuration(ms) : undefined
+  )
+  return { tube, body: text ?? { base64 }, priority, delay, ttr, key, keep, keepFailed }
+}
 
 /** Schedules count towards the pending bytes, so few partitions need a request of their own. */
 async function topicSchedules (survey: Survey, topics: readonly TopicInfo[]): Promise<Schedule[]> {
@@ -94,7 +158,7 @@ async function topicSchedules (survey: Survey, topics: readonly TopicInfo[]): Pr
 
 function pageOfSchedules (schedules: ReadonlyArray<Schedule | JobSchedule>, query: PageQuery) {
   const keyOf = (schedule: Schedule | JobSchedule): string =>
-    `${schedule.name}\0${'tube' in schedule ? '' : `${schedule.topic} ${padded(schedule.partition)}`}`
+    `${schedule.name}\0${'tube' in schedule ? `\0${schedule.tube}` : `${schedule.topic} ${padded(schedule.partition)}`}`
   const search = query.search?.toLowerCase() ?? ''
   const page = pageOf(schedules.filter(({ name }) => name.toLowerCase().includes(search)), keyOf, {
     ...query,
@@ -104,10 +168,11 @@ function pageOfSchedules (schedules: ReadonlyArray<Schedule | JobSchedule>, quer
 }
 
 function show (schedule: Schedule | JobSchedule): schemas.Schedule {
-  const { timing, nextRuns, lastRun, ...rest } = schedule
+  const { timing, nextRuns, lastRun, isPaused = false, ...rest } = schedule
   return {
     ...{ topic: null, partition: null, tube: null },
     ...rest,
+    isPaused,
     ...timing,
     ...timing.cron === '' ? { cron: null, timeZone: null } : { everyMs: null, offsetMs: null },
     nextRuns: nextRuns.map(showTick),

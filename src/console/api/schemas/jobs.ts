@@ -31,7 +31,7 @@ const state = doc(
   'A job is `blocked` while it waits for its children or for the running job with its debounce id, `failed` ' +
     'while one of its descendants is buried, and `done` while it is kept for its result.'
 )
-const onChildFailure = doc(
+export const onChildFailure = doc(
   v.picklist(['fail', 'run']),
   'With `fail`, a buried child holds its ancestors back until it is kicked. With `run`, its parent runs anyway.'
 )

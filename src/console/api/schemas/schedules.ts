@@ -1,9 +1,22 @@
 /** The endpoints for the schedules of topics and tubes. */
 import * as v from 'valibot'
-import { boundedBytes, bytesIn, doc, duration, int32, known, page, paging, search, text } from './common.ts'
+import {
+  boundedBytes,
+  bytes,
+  bytesIn,
+  doc,
+  duration,
+  int32,
+  known,
+  page,
+  paging,
+  search,
+  showing,
+  text
+} from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'
-import { ofTube, putOptions } from './jobs.ts'
-import { newMessage } from './messages.ts'
+import { flowJob, ofTube, onChildFailure } from './jobs.ts'
+import { content, newMessage } from './messages.ts'
 import { ofTopic } from './topics.ts'
 
 const name = boundedBytes(200)
@@ -36,15 +49,26 @@ export const schedule = v.object({
   windowMs: v.number(),
   missed,
   overlap,
-  nextRuns: doc(v.array(v.object(tick)), 'The next three. The first is in the past while the disk or queue is full.'),
+  nextRuns: doc(v.array(v.object(tick)), 'The next three. The first is in the past while it has to wait.'),
   lastRun: v.nullable(v.object({ ...tick, offset: known, jobId: known })),
   droppedTicks: doc(v.number(), 'The ticks that were missed, or overlapped an unfinished job.'),
-  bytes: v.number()
+  bytes: v.number(),
+  isPaused: doc(v.boolean(), 'During a pause, `nextRuns` has the ticks that resuming now would run.')
 })
 export type Schedule = Shape<typeof schedule>
 
 const listing = { query: { search, ...paging() }, response: page(schedule, { total: v.number() }) }
 const upsert = 'If its ticks are unchanged, a schedule keeps its next one, so no run is lost or repeated.'
+const pausing = 'The ticks during a pause never run. A schedule that is set again stays paused.'
+const triggering = 'It runs even if it is paused or its last job is unfinished. Its next tick stays.'
+const inPartition = { partition: v.optional(doc(int32(), 'By default all partitions are searched.')) }
+const changeInTopic = {
+  method: 'POST',
+  right: 'Write on the topic',
+  params: { ...ofTopic, name },
+  query: inPartition
+} as const
+const changeInTube = { method: 'POST', right: 'Alter on the tube', params: { ...ofTube, name } } as const
 
 export const listSchedules = endpoint({
   method: 'GET',
@@ -88,6 +112,37 @@ export const setTopicSchedule = endpoint({
   response: schedule
 })
 
+export const getTopicSchedule = endpoint({
+  method: 'GET',
+  path: '/topics/:topic/schedules/:name',
+  summary: 'Show a schedule of a topic with its message',
+  right: 'Read on the topic',
+  params: { ...ofTopic, name },
+  query: { ...inPartition, ...showing },
+  response: v.object({ ...schedule.entries, ...content })
+})
+
+export const pauseTopicSchedule = endpoint({
+  ...changeInTopic,
+  path: '/topics/:topic/schedules/:name/pause',
+  summary: 'Pause a schedule of a topic',
+  description: pausing
+})
+
+export const resumeTopicSchedule = endpoint({
+  ...changeInTopic,
+  path: '/topics/:topic/schedules/:name/resume',
+  summary: 'Resume a schedule of a topic'
+})
+
+export const triggerTopicSchedule = endpoint({
+  ...changeInTopic,
+  path: '/topics/:topic/schedules/:name/trigger',
+  summary: 'Send the message of a schedule now',
+  description: triggering,
+  response: v.object({ items: v.array(v.object({ partition: v.number(), offset: v.number() })) })
+})
+
 export const deleteTopicSchedule = endpoint({
   method: 'DELETE',
   path: '/topics/:topic/schedules/:name',
@@ -110,16 +165,58 @@ export const setTubeSchedule = endpoint({
   method: 'PUT',
   path: '/tubes/:tube/schedules/:name',
   summary: 'Put a job at each tick of a schedule',
-  description: `${upsert} The name is unique across all tubes.`,
-  right: 'Write on the tube; Delete on another tube that has a schedule with this name',
+  description: `${upsert} The name belongs to the tube. With children, each tick puts a flow.`,
+  right: 'Write on every tube',
   params: { ...ofTube, name },
   body: v.strictObject({
     ...timing,
     overlap: v.optional(overlap, 'skip'),
-    body: v.optional(bytesIn, ''),
-    ...v.omit(v.object(putOptions), ['delay']).entries
+    ...v.omit(v.object(flowJob), ['tube', 'delay']).entries,
+    onChildFailure: v.optional(onChildFailure, 'fail')
   }),
   response: schedule
+})
+
+export const getTubeSchedule = endpoint({
+  method: 'GET',
+  path: '/tubes/:tube/schedules/:name',
+  summary: 'Show a schedule of a tube with its job',
+  right: 'Read on every tube',
+  params: { ...ofTube, name },
+  query: showing,
+  response: v.object({
+    ...schedule.entries,
+    body: bytes,
+    priority: v.number(),
+    ttrMs: v.number(),
+    key: v.nullable(v.string()),
+    keepMs: known,
+    keepFailedMs: known,
+    onChildFailure: v.nullable(onChildFailure),
+    children: doc(v.array(v.unknown()), 'The other jobs of its flow, in the form in which they are set.')
+  })
+})
+
+export const pauseTubeSchedule = endpoint({
+  ...changeInTube,
+  path: '/tubes/:tube/schedules/:name/pause',
+  summary: 'Pause a schedule of a tube',
+  description: pausing
+})
+
+export const resumeTubeSchedule = endpoint({
+  ...changeInTube,
+  path: '/tubes/:tube/schedules/:name/resume',
+  summary: 'Resume a schedule of a tube'
+})
+
+export const triggerTubeSchedule = endpoint({
+  ...changeInTube,
+  path: '/tubes/:tube/schedules/:name/trigger',
+  summary: 'Put the job of a schedule now',
+  description: triggering,
+  right: 'Write on every tube',
+  response: v.object({ id: v.number() })
 })
 
 export const deleteTubeSchedule = endpoint({

@@ -34,14 +34,31 @@ export function PutJob ({ tube }: { tube?: string }): VNode {
 }
 
 /** The fields that a job has, whether it is put once or by a schedule. */
-export function JobOptions ({ children }: Parent): VNode {
+export function JobOptions ({ children, initial = {} }: Parent & { initial?: Values | undefined }): VNode {
   return <Row>
-    <Input name='priority' label='Priority' type='number' min={0} placeholder='1024' hint='The smallest goes first.' />
+    <Input
+      name='priority'
+      initial={initial.priority}
+      label='Priority'
+      type='number'
+      min={0}
+      placeholder='1024'
+      hint='The smallest goes first.' />
     {children}
-    <Input name='ttr' label='Time to run' placeholder='60s' hint='For each attempt.' />
-    <Input name='key' label='Key' placeholder='None' hint='Such as a tenant.' />
-    <Input name='keep' label='Keep the result for' placeholder='Not at all' hint='Such as 1h; at most 7d.' />
-    <Input name='keepFailed' label='Cancel if buried for' placeholder='Never' hint='Such as 30d.' />
+    <Input name='ttr' initial={initial.ttr} label='Time to run' placeholder='60s' hint='For each attempt.' />
+    <Input name='key' initial={initial.key} label='Key' placeholder='None' hint='Such as a tenant.' />
+    <Input
+      name='keep'
+      initial={initial.keep}
+      label='Keep the result for'
+      placeholder='Not at all'
+      hint='Such as 1h; at most 7d.' />
+    <Input
+      name='keepFailed'
+      initial={initial.keepFailed}
+      label='Cancel if buried for'
+      placeholder='Never'
+      hint='Such as 30d.' />
   </Row>
 }
 

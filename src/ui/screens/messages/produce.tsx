@@ -64,8 +64,8 @@ export function Produce ({ topic }: { topic: string }): VNode {
   </Action>
 }
 
-export function HeadersField (): VNode {
-  return <TextArea name='headers' label='Headers' rows={2} hint='One name: value on each line.' />
+export function HeadersField ({ initial }: { initial?: string | undefined }): VNode {
+  return <TextArea name='headers' label='Headers' rows={2} initial={initial} hint='One name: value on each line.' />
 }
 
 /** Reads the {@link HeadersField}. */

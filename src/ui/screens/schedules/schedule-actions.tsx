@@ -1,13 +1,12 @@
-/** The dialogs that create, replace and delete schedules. */
+/** The dialogs that create, replace, pause, trigger and delete schedules. */
 import type { VNode } from 'preact'
 import type { Schedule } from '../../../console/api/schemas/schedules.ts'
 import { Action, onTopic, onTube, type Right } from '../../components/action.tsx'
-import { Facts, Notice } from '../../components/basics.tsx'
-import { Input, numberOf, Row, Select, TextArea, type Values } from '../../components/fields.tsx'
+import { Facts } from '../../components/basics.tsx'
+import { Input, Row, Select, type Values } from '../../components/fields.tsx'
 import { api } from '../../state/api.ts'
-import { JobOptions, jobOptionsIn } from '../jobs/job-actions.tsx'
-import { HeadersField, headersIn } from '../messages/produce.tsx'
-import { overlapTexts, Runs, TimingFields, timingIn, timingText } from './timing.tsx'
+import { JobFields, jobIn, MessageFields, messageIn, type OfJobs, type OfMessages } from './schedule-content.tsx'
+import { Runs, TimingFields, timingIn, timingText } from './timing.tsx'
 
 /** The topic or tube that gets a schedule's runs. */
 export interface Target {
@@ -22,28 +21,23 @@ const rightOn = ({ kind, name }: Target, operation: Right['operation']): Right =
 
 /** Replaces `schedule`, or creates one. Without a `target`, the form asks for it. */
 export function SetSchedule (
-  { schedule, target = schedule && targetOf(schedule) }: { schedule?: Schedule, target?: Target | undefined }
+  { schedule, target = schedule && targetOf(schedule) }: { schedule?: OfMessages | OfJobs, target?: Target | undefined }
 ): VNode {
   const kindIn = (values: Values): string => target?.kind ?? values.kind ?? 'topic'
+  const [ofMessages, ofJobs] = schedule && 'body' in schedule ? [undefined, schedule] : [schedule, undefined]
   const call = (values: Values) => {
-    const { name = schedule!.name, target: to = target!.name, key, value, partition, overlap } = values
+    const { name = schedule!.name, target: to = target!.name } = values
     const timing = timingIn(values)
     return kindIn(values) === 'topic'
       ? api('PUT /topics/:topic/schedules/:name', {
         topic: to,
         name,
-        body: {
-          ...timing,
-          key,
-          value,
-          headers: headersIn(values),
-          partition: schedule?.partition ?? numberOf(partition)
-        }
+        body: { ...timing, ...messageIn(values, ofMessages) }
       })
       : api('PUT /tubes/:tube/schedules/:name', {
         tube: to,
         name,
-        body: { ...timing, ...jobOptionsIn(values), body: values.body, overlap: overlap as Schedule['overlap'] }
+        body: { ...timing, ...jobIn(values, ofJobs) }
       })
   }
   return <Action
@@ -54,7 +48,8 @@ export function SetSchedule (
     call={call}
     preview={values => api('GET /timetable', { query: timingIn(values) })}
     showPreview={({ nextRuns }) => <Runs ticks={nextRuns} />}
-    done={({ name, nextRuns: [next] }) => `Saved ${name}.${next ? ` It runs next at ${next.localTime}.` : ''}`}>
+    done={({ name, isPaused, nextRuns: [next] }) =>
+      `Saved ${name}.${next && !isPaused ? ` It runs next at ${next.localTime}.` : ''}`}>
     {values =>
       <>
         {schedule === undefined && <Row>
@@ -65,39 +60,35 @@ export function SetSchedule (
           </>}
         </Row>}
         <TimingFields schedule={schedule} values={values} />
-        {schedule && <Notice tone='warning' title={`Enter the ${schedule.topic === null ? 'job' : 'message'} again.`}>
-          The stored one cannot be shown, and the fields below replace it. Then confirm at the end of the form.
-        </Notice>}
-        {kindIn(values) === 'topic' ? <MessageFields schedule={schedule} /> : <JobFields schedule={schedule} />}
+        {kindIn(values) === 'topic' ? <MessageFields schedule={ofMessages} /> : <JobFields schedule={ofJobs} />}
       </>}
   </Action>
 }
 
-function MessageFields ({ schedule }: { schedule: Schedule | undefined }): VNode {
-  return <>
-    <Row>
-      <TextArea name='value' label='Value' rows={2} />
-      <HeadersField />
-    </Row>
-    <Row>
-      <Input name='key' label='Key' placeholder='None' />
-      {schedule === undefined && <Input name='partition' label='Partition' type='number' min={0} placeholder='0' />}
-    </Row>
-  </>
-}
+const controls = {
+  pause: ['Pause', 'Paused', 'No tick runs until the schedule is resumed, even if a program sets it again.'],
+  resume: ['Resume', 'Resumed', 'The schedule goes on with its next tick. The ticks during the pause do not run.'],
+  trigger: [
+    'Run',
+    'Started a run of',
+    'It runs now, even if it is paused or its last job is unfinished. Its next tick stays.'
+  ]
+} as const
 
-function JobFields ({ schedule }: { schedule: Schedule | undefined }): VNode {
-  return <>
-    <Row>
-      <TextArea name='body' label='Body' rows={2} />
-      <Select
-        name='overlap'
-        label='If the last job is unfinished'
-        initial={schedule?.overlap}
-        options={Object.entries(overlapTexts)} />
-    </Row>
-    <JobOptions />
-  </>
+export function ControlSchedule ({ schedule, action }: { schedule: Schedule, action: keyof typeof controls }): VNode {
+  const { name, topic, partition, tube } = schedule
+  const [verb, done, effect] = controls[action]
+  return <Action<unknown, never>
+    title={`${verb} schedule ${name}`}
+    submit={`${verb} schedule`}
+    needs={rightOn(targetOf(schedule), topic === null && action !== 'trigger' ? 'Alter' : 'Write')}
+    call={() =>
+      topic === null
+        ? api(`POST /tubes/:tube/schedules/:name/${action}`, { tube: tube!, name })
+        : api(`POST /topics/:topic/schedules/:name/${action}`, { topic, name, query: { partition: partition! } })}
+    done={() => `${done} ${name}.`}>
+    <p>{effect}</p>
+  </Action>
 }
 
 export function DeleteSchedule ({ schedule }: { schedule: Schedule }): VNode {

@@ -8,16 +8,20 @@ import { Loaded, Page } from '../../components/page.tsx'
 import { Filter, numberColumn, Table } from '../../components/table.tsx'
 import { useAddress } from '../../state/address.ts'
 import { api, link } from '../../state/api.ts'
-import { useList } from '../../state/polling.ts'
+import { useList, usePolled } from '../../state/polling.ts'
 import { bytes, count, duration, unknown } from '../../text/format.ts'
-import { DeleteSchedule, SetSchedule, type Target } from './schedule-actions.tsx'
+import { ControlSchedule, DeleteSchedule, SetSchedule, type Target } from './schedule-actions.tsx'
+import { Content, type OfJobs, type OfMessages } from './schedule-content.tsx'
 import { missedTexts, overlapTexts, Runs, timingText } from './timing.tsx'
 
 /** The browser's clock may differ a little from the brokers'. */
 const lateMsMin = 15_000
+/** A larger message or job is loaded only once. */
+const polledBytesMax = 2 ** 20
 
-/** A name is unique within a partition, and among all tubes. */
-const keyOf = ({ topic, partition, name }: Schedule): string => `${topic ?? ''}:${partition ?? ''}:${name}`
+/** A name is unique within a partition or a tube. */
+const keyOf = ({ topic, tube, partition, name }: Schedule): string =>
+  `${topic ?? encodeURIComponent(tube!)}:${partition ?? ''}:${name}`
 
 export function AllSchedules (): VNode {
   return <Page title='Schedules' about='A schedule sends a message or puts a job at each of its ticks.'>
@@ -76,7 +80,7 @@ export function Schedules ({ of }: { of?: Target }): VNode {
               width: 216,
               value: row => row.nextRuns[0]?.atMs,
               cell: row =>
-                lateMs(row) >= lateMsMin
+                row.isPaused ? <Badge tone='warning'>paused</Badge> : lateMs(row) >= lateMsMin
                   ? <Badge tone='bad'>{duration(lateMs(row))} late</Badge>
                   : row.nextRuns[0]?.localTime
             },
@@ -103,11 +107,18 @@ function TargetLink ({ schedule: { topic, tube } }: { schedule: Schedule }): VNo
 
 function Drawer ({ schedule, isLate }: { schedule: Schedule, isLate: boolean }): VNode {
   const { change } = useAddress()
-  const { name, topic, partition, tube, lastRun } = schedule
+  const { name, topic, partition, tube, lastRun, isPaused } = schedule
+  const stored = usePolled<OfMessages | OfJobs>(
+    topic === null
+      ? api('GET /tubes/:tube/schedules/:name', { tube: tube!, name })
+      : api('GET /topics/:topic/schedules/:name', { topic, name, query: { partition: partition! } }),
+    { isBackground: true, isConstant: schedule.bytes > polledBytesMax }
+  )
   return <Dialog kind='drawer' title={`Schedule ${name}`} onClose={() => change({ schedule: undefined })}>
     <div class='body'>
       {isLate && <Notice tone='bad' title='The next run is overdue.'>
-        A schedule waits while the disk or the queue is full. See the <a href={link('alerts')}>alerts</a>.
+        A schedule waits while the disk or the queue is full, and after an outage for its last run. See the{' '}
+        <a href={link('alerts')}>alerts</a>.
       </Notice>}
       <Facts
         facts={{
@@ -129,12 +140,17 @@ function Drawer ({ schedule, isLate }: { schedule: Schedule, isLate: boolean }):
         </p>}
       </div>
       <div class='part'>
-        <h3>Next runs</h3>
+        <h3>{isPaused ? 'Next runs if it is resumed' : 'Next runs'}</h3>
         <Runs ticks={schedule.nextRuns} />
       </div>
+      <Loaded from={stored}>{data => <Content schedule={data} />}</Loaded>
     </div>
     <footer>
-      <Opener dialog={<SetSchedule schedule={schedule} />}>Edit</Opener>
+      {stored.data && <Opener dialog={<SetSchedule schedule={stored.data} />}>Edit</Opener>}
+      <Opener dialog={<ControlSchedule schedule={schedule} action='trigger' />}>Run now</Opener>
+      <Opener dialog={<ControlSchedule schedule={schedule} action={isPaused ? 'resume' : 'pause'} />}>
+        {isPaused ? 'Resume' : 'Pause'}
+      </Opener>
       <Opener kind='danger' dialog={<DeleteSchedule schedule={schedule} />}>Delete</Opener>
     </footer>
   </Dialog>

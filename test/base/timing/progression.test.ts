@@ -1,0 +1,81 @@
+/** How schedules change after outages, and when they are set, paused or triggered. */
+import t from 'tap'
+import {
+  afterPause,
+  afterRun,
+  afterSet,
+  clockProblem,
+  planStep,
+  planTrigger,
+  type Progression
+} from '../../../src/base/timing/progression.ts'
+import { Timetable } from '../../../src/base/timing/timetable.ts'
+import { type JobScheduleTiming, timingOf } from '../../../src/client/schedule-timing.ts'
+
+const startMs = Date.UTC(2027, 0, 1)
+const at = (minutes: number): number => startMs + 60_000 * minutes
+const tableOf = (timing: JobScheduleTiming): Timetable => new Timetable(timingOf(timing, 'jobs'))
+
+/** A schedule with a worker. Times are minutes since it was set. */
+class Subject {
+  table: Timetable
+  state: Progression
+  readonly ran: number[] = []
+
+  constructor (timing: JobScheduleTiming) {
+    this.table = tableOf(timing)
+    this.state = afterSet(this.table, startMs, undefined)
+  }
+
+  /** Takes all steps that are possible. A new run stays pending. */
+  sweep (minutes: number, isRunning = false): void {
+    const plan = planStep(this.table, this.state, at(minutes), isRunning)
+    if (plan === undefined) return
+    const { tickMs } = plan
+    this.state = afterRun(plan, tickMs && this.ran.push((tickMs - startMs) / 60_000))
+    this.sweep(minutes, isRunning || tickMs !== undefined)
+  }
+}
+
+t.test('runs that outlast the window and the interval work off the backlog, and start no new one', async t => {
+  for (const [missed, ran] of [['once', [8, 9, 10]], ['skip', [9, 10]]] as const) {
+    const subject = new Subject({ every: '1m', window: '2m', missed })
+    subject.sweep(10.5)
+    for (const run of ran.keys()) for (const isRunning of [true, false]) subject.sweep(15.5 + 5 * run, isRunning)
+    t.same([subject.ran, subject.state.droppedTicks], [ran, 10 + 4 * ran.length])
+  }
+})
+
+t.test('the newest tick runs after a second outage during the backlog of the first', async t => {
+  const subject = new Subject({ cron: '* * * * *' })
+  for (const minutes of [10.5, 60.5, 60.6, 60.7]) subject.sweep(minutes)
+  t.same([subject.ran, subject.state.droppedTicks], [[9, 59, 60], 57])
+})
+
+t.test('overdue ticks merge when the timing changes, count at a pause, and wait for a trigger', async t => {
+  const changed = new Subject({ every: '1m' })
+  for (const timing of [{ cron: '*/10 * * * * *' }, { every: '1h' }] as const) {
+    const previous = { table: changed.table, before: changed.state }
+    changed.state = afterSet(changed.table = tableOf(timing), at(3.5), previous)
+  }
+  changed.sweep(30)
+  t.same([changed.ran, changed.state.droppedTicks, changed.state.position.dueMs], [[3], 2, at(60)])
+
+  const subject = new Subject({ every: '1m' })
+  const { table, state } = subject
+  t.match(afterPause(table, afterPause(table, state, at(2), true), at(9), false), {
+    droppedTicks: 2,
+    position: { dueMs: at(10) }
+  })
+  subject.state = afterRun(planTrigger(table, state, { nowMs: at(1), isRunning: false }), 7)
+  t.equal(subject.state.lastTickMs, at(1) + 1, 'a trigger leaves the tick its idempotency key')
+  for (const isRunning of [true, false]) subject.sweep(1.5, isRunning)
+  t.same(subject.ran, [1])
+})
+
+t.test('a clock that is set back is reported, whether the schedule waits or restarts', async t => {
+  const { position } = new Subject({ every: '1s' }).state
+  t.equal(clockProblem(position, startMs - 1000), undefined)
+  t.match(clockProblem(position, at(-1)), /waits until 2027-01-01T00:00:01/)
+  t.match(clockProblem(position, at(-200)), /ticks may repeat/)
+})
