@@ -93,6 +93,19 @@ export class SQLiteFile {
     )!.bytes
   }
 
+  /**
+   * Node 22.15 reads a text only up to its first NUL, so it would take such a name for another.
+   * @throws RingMQError  NOT_SUPPORTED
+   */
+  checkNames (...names: ReadonlyArray<string | undefined>): void {
+    if (names.some(name => name?.includes('\0')) && this.get<{ nul: string }>('SELECT char(0) AS nul')!.nul === '') {
+      throw new RingMQError(
+        'NOT_SUPPORTED',
+        `SQLite in Node ${process.version} cannot read a topic, key or name with a NUL character; use a newer Node`
+      )
+    }
+  }
+
   /** In `sql`, the tables of jobs are named `{jobs}` and `{bodies}`. */
   statement (sql: string): StatementSync {
     let statement = this.#statements.get(sql)

@@ -108,6 +108,7 @@ export class SQLiteStorage implements JobStorage {
   async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
     return await this.#transact(() => {
       this.#checkCapacity()
+      for (const job of jobs) this.#file.checkNames(job.topic, job.key, job.debounceId)
       return jobs.map(job => {
         const known = this.#nodes.holderOf(job)
         return { id: known ?? this.#nodes.insert(job), isNew: known === undefined }
@@ -184,6 +185,7 @@ export class SQLiteStorage implements JobStorage {
   async addFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
     return await this.#transact(() => {
       this.#checkCapacity()
+      for (const job of jobs) this.#file.checkNames(job.topic, job.key)
       const known = this.#nodes.holderOf(jobs.at(-1)!)
       return { id: known ?? this.#nodes.insertFlow(jobs, onChildFailure), isNew: known === undefined }
     })
@@ -226,7 +228,11 @@ export class SQLiteStorage implements JobStorage {
   }
 
   async setSchedule (schedule: NewSchedule): Promise<void> {
-    await this.#transact(() => this.#schedules.set(schedule))
+    await this.#transact(() => {
+      const { name, job, flow } = schedule
+      for (const { topic, key } of [job, ...flow?.descendants ?? []]) this.#file.checkNames(name, topic, key)
+      this.#schedules.set(schedule)
+    })
   }
 
   async deleteSchedule (name: string, topic?: string): Promise<boolean> {

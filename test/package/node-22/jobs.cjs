@@ -1,5 +1,6 @@
 // Runs in a project that has installed the package, against the servers that the environment names.
 const assert = require('node:assert/strict')
+const { once } = require('node:events')
 const { after, before, describe, test } = require('node:test')
 const { BrokerStorage, JobQueue, MemoryStorage, MySQLStorage, RedisStorage, SQLiteStorage, Task } = require(
   'ringmq/jobs'
@@ -49,6 +50,36 @@ function testStorage (storage) {
     assert.deepEqual(errors, ['not yet', 'not yet'])
   })
 
+  test('a cancellation aborts the running handler', async () => {
+    const started = Promise.withResolvers()
+    const endless = start('endless', async (_, { signal }) => {
+      started.resolve(signal)
+      await once(signal, 'abort')
+    })
+    const id = await endless.put(null, { uniqueId: 'film', keep: '1h' })
+    const signal = await started.promise
+    await Promise.all([once(signal, 'abort'), queue.cancel({ topic: 'endless', uniqueId: 'film' })])
+    assert.deepEqual([signal.reason.code, (await endless.status(id)).state], ['CANCELLED', 'cancelled'])
+  })
+
+  test('only the last debounced put waits in a paused topic', async () => {
+    await queue.pause('index')
+    for (const body of ['draft 1', 'draft 2']) await queue.put('index', body, { debounceId: 'page' })
+    assert.equal(await queue.reserve('index', { timeout: 0 }), undefined)
+    assert.deepEqual((await queue.search('index', 'DRAFT')).map(({ body }) => String(body)), ['draft 2'])
+    await queue.resume('index')
+    const job = await queue.reserve('index')
+    await queue.delete(job)
+    assert.equal(String(job.body), 'draft 2')
+  })
+
+  test('a triggered schedule puts a flow', async () => {
+    const flow = { topic: 'nightly', body: '', children: [{ topic: 'nightly', body: '2' }] }
+    await queue.setSchedule('report', { ...flow, keep: '1h' }, { cron: '0 3 29 2 *' })
+    const nightly = start('nightly', async (value, { results }) => value ?? await results())
+    assert.deepEqual((await nightly.waitFor(await queue.triggerSchedule('report'))).result, [2])
+  })
+
   test('a schedule puts an empty job', async () => {
     await queue.setSchedule('tick', { topic: 'ticks', body: '' }, { cron: '* * * * * *' })
     const job = await queue.reserve('ticks')
@@ -70,4 +101,17 @@ test('SQLite rolls a failed transaction back, and goes on', async t => {
   const puts = await Promise.allSettled([queue.put('good', 'a'), queue.put('bad', 'b')])
   assert.deepEqual(puts.map(({ status }) => status), ['fulfilled', 'rejected'])
   assert.equal((await queue.stats('good')).ready, 1)
+})
+
+test('SQLite rejects the names that it could not read again', async t => {
+  const queue = await new JobQueue({ storage: new SQLiteStorage({ path: 'names.db' }) }).start()
+  t.after(() => queue.stop())
+  const refusal = { code: 'NOT_SUPPORTED', message: /NUL/ }
+  await assert.rejects(queue.put('a\0b', 'x'), refusal)
+  await assert.rejects(
+    queue.putFlow({ topic: 'a', body: '', children: [{ topic: 'a', body: '', key: '\0' }] }),
+    refusal
+  )
+  await assert.rejects(queue.setSchedule('daily', { topic: 'a\0b', body: '' }, { every: '1d' }), refusal)
+  assert.equal((await queue.stats('a')).ready, 0)
 })
