@@ -35,7 +35,11 @@ export async function planTopic (
       // The cluster may lack room for the default number of partitions, but have it for fewer.
       if (errorCode === ErrorCode.INVALID_PARTITIONS) break
       checkTopic(name, errorCode, errorMessage, 'Create', cluster.username)
-      return { partitions, replicas: Math.max(replicas, replicationFactor), isReduced: replicas !== wanted.replicas }
+      return {
+        partitions,
+        replicas: replicas === byDefault ? replicationFactor : replicas,
+        isReduced: replicas !== wanted.replicas
+      }
     }
   }
   return { ...wanted, isReduced: false }

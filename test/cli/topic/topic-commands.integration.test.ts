@@ -111,14 +111,14 @@ t.test('create-topic asks for replicas, and says what two of them are worth', as
     await run('create-topic', '--topic', 'new', '--config', 'retention.ms=1000', '--config=segment.bytes=65536'),
     { code: 0 }
   )
-  t.same(requested[1]!.topics[0].config, { 'retention.ms': '1000', 'segment.bytes': '65536' })
+  t.same(requested.at(-1)!.topics[0].config, { 'retention.ms': '1000', 'segment.bytes': '65536' })
   t.match(await run('create-topic', '--topic', 'new', '--config', 'none.json'), {
     code: 1,
     stderr: /^ringmq: cannot read the configuration none.json/
   })
   t.match(await run('create-topic', '--topic', 'new', '--replicas', '2'), {
     code: 0,
-    stderr: /^note: with 2 replicas a majority needs both/
+    stderr: /^note: with 2 replicas a majority needs both/m
   })
 })
 

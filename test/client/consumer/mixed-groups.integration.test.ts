@@ -29,8 +29,8 @@ async function startKafkajs (t: Test, topics: string[], assignor?: string): Prom
 
 async function startSdk (t: Test, topics: string[]): Promise<number[]> {
   const partitions: number[] = []
-  await new Promise((onAssigned, reject) => {
-    connect(t, broker).consumer({ ...group, group: t.name, topics, onAssigned })
+  await new Promise((resolve, reject) => {
+    connect(t, broker).consumer({ ...group, group: t.name, topics, onAssigned: resolve })
       .forEach(({ partition }) => partitions.push(partition)).catch(reject)
   })
   return partitions
