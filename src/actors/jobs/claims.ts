@@ -44,6 +44,8 @@ interface Claim {
   readonly limit: number
   readonly jobs: ClaimedJob[]
   bytes: number
+  /** The monotonic time at which its jobs were picked. */
+  pickedAt: number
   /** The number of jobs that were picked for this claim and whose reservations are not committed yet. */
   open: number
   /** Whether the claim has stopped waiting for more jobs. */
@@ -126,6 +128,7 @@ export class Claims {
       limit: Math.min(Math.max(1, request.limit), claimJobsMax),
       jobs: [],
       bytes: 0,
+      pickedAt: 0,
       open: 0,
       isEnded: waitMs <= 0,
       isAbandoned: false,
@@ -159,6 +162,7 @@ export class Claims {
       limit: 1,
       jobs: [],
       bytes: 0,
+      pickedAt: 0,
       open: 0,
       isEnded: true,
       isAbandoned: false,
@@ -368,6 +372,7 @@ export class Claims {
     tubes().take(row)
     busy.add(row)
     claim.open++
+    claim.pickedAt = this.#options.now()
     claim.bytes += rows.bodyBytes(row)
     const body = bodies.kept(rows.id(row))
     if (body !== undefined) this.#reserve(claim, row, body, out)
@@ -396,6 +401,7 @@ export class Claims {
     const attempts = store().rows.jobs!.attempts(row) + 1
     entries.change(row, { state: RowState.reserved, token, attempts }, () => {
       claim.open--
+      limiter?.started(claim.pickedAt)
       claim.jobs.push({ ...describe(row, store()), body })
       this.#resume(claim, out)
     })

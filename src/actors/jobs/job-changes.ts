@@ -104,7 +104,7 @@ export class JobChanges {
   takeBack ({ row, id, abandoned }: Reservation): void {
     const { rows, tubes, histories, dateMs } = this.#options
     const isPostponed = abandoned === 'postponed' || abandoned === 'interrupted'
-    const isExhausted = !isPostponed && tubes().isExhausted(row) && !this.#options.debounces().hasSuccessor(row)
+    const isExhausted = !isPostponed && tubes().isExhausted(row)
     const change: Change = isExhausted
       ? { state: RowState.buried, due: dateMs(), token: 0 }
       : { state: RowState.job, due: atOnce, token: 0 }

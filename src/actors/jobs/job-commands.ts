@@ -71,7 +71,9 @@ export class JobCommands {
     if (!isHeld && token !== 0) return this.#repeated(request, isOwn && to !== 'deleted', out)
     const isAllowed = isHeld
       ? isOwn
-      : to === 'deleted' || (!tubes().isHeld(row) && (to === 'buried' || tubes().isKickable(row)))
+      : tubes().isHeld(row)
+      ? to === 'deleted' && request.isLate !== true
+      : to !== 'ready' || tubes().isKickable(row)
     if (!isAllowed) return responses.done(request, false, out)
     if (!replica.canAppend) return responses.fail(request, out)
     const committed = (): void => responses.done(request, true, out)

@@ -3,11 +3,14 @@
  * one of them decides, but both count each job, so that changing the limits admits no further jobs. They run on the
  * monotonic clock, so setting the date neither frees nor stops the tube.
  */
-import { nextStartMs, type RecentStarts, recordStarts } from '../../base/rate-window.ts'
+import { nextStartMs, type Rate, type RecentStarts, recordStarts } from '../../base/rate-window.ts'
 import type { TubeLimits } from './messages.ts'
 
 /** How long a new leader may hold a tube back for not knowing its usage. */
 const drainMsMax = 1000
+
+/** The window is a little longer than the period, because some jobs take longer than others to reach their workers. */
+const windowOf = ({ rate, perMs }: Rate): Rate => ({ rate, perMs: perMs + Math.min(perMs / 100, 100) })
 
 /** The stored usage, as JSON. The times of the starts count from `dateMs`, and `tokens` is null for a full bucket. */
 type Usage = [dateMs: number, tokens: number | null, starts: RecentStarts]
@@ -34,6 +37,7 @@ export class Limiter {
   isCharged = false
   readonly #now: () => number
   #limits: TubeLimits
+  #window: Rate
   /** The tokens times `perMs`, at the time {@link #creditAt}. In this unit, whole milliseconds add whole numbers. */
   #credit = Infinity
   #creditAt = 0
@@ -42,6 +46,7 @@ export class Limiter {
   /** The bucket starts full. */
   constructor (limits: TubeLimits, { id, now, freed }: LimiterOptions) {
     this.#limits = limits
+    this.#window = windowOf(limits)
     this.id = id
     this.#now = now
     this.freed = freed
@@ -54,7 +59,7 @@ export class Limiter {
   /** The time until the rate allows the next job, or 0 if it does now. */
   get waitMs (): number {
     const { rate, perMs, isStrict } = this.#limits
-    if (isStrict === true) return nextStartMs(this.#starts, this.#limits, this.#now())
+    if (isStrict === true) return nextStartMs(this.#starts, this.#window, this.#now())
     return rate === 0 ? 0 : Math.max(0, Math.ceil((perMs - this.#creditNow) / rate))
   }
 
@@ -63,6 +68,7 @@ export class Limiter {
     const { rate, perMs } = this.#limits
     this.#setCredit(rate === 0 || limits.rate === 0 ? Infinity : this.#creditNow * limits.perMs / perMs)
     if (limits.rate === 0) this.#starts = []
+    this.#window = windowOf(limits)
     this.#limits = limits
   }
 
@@ -70,8 +76,19 @@ export class Limiter {
   charge (): void {
     if (this.#limits.rate === 0) return
     this.#setCredit(Math.max(0, this.#creditNow - this.#limits.perMs))
-    recordStarts(this.#starts, this.#limits, this.#now(), 1)
+    recordStarts(this.#starts, this.#window, this.#now(), 1)
     this.isCharged = true
+  }
+
+  /**
+   * Counts a charged job from now, when its reservation is committed. After a slow commit, workers would otherwise see
+   * the next period's jobs too early.
+   */
+  started (chargedAt: number): void {
+    if (this.#limits.isStrict !== true) return
+    const charged = this.#starts.find(([at, count]) => at >= chargedAt && count > 0)
+    if (charged !== undefined) charged[1]--
+    recordStarts(this.#starts, this.#window, this.#now(), 1)
   }
 
   /** Uses the rate up. A new leader does not know what its predecessor has just spent. */

@@ -1,7 +1,8 @@
 /**
  * Makes a call take effect once, however often its client sends it. A receipt is a row in the same batch as the call's
- * change, with the call's name as its idempotency key and the response as its body. A debounced put also leaves a
- * *mark*, by which older puts are recognised after its job has gone. See docs/internals/job-control.md.
+ * change, with the call's name as its idempotency key, its lifetime as the TTR, and the response as its body. A
+ * debounced put also leaves a *mark*, by which older puts are recognised after its job has gone. See
+ * docs/internals/job-control.md.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { decode, encodeInPlace } from '../../base/encoding/msgpack.ts'
@@ -42,6 +43,8 @@ export class Receipts {
   /** The newest put of a debounce id under this leader, with the monotonic time at which its call began. */
   readonly #newest = new Map<string, { readonly id: number, readonly sender: string, readonly calledAt: number }>()
   #nextId = firstId
+  /** The monotonic time at which the newest receipt was written that had to be removed early. */
+  #forgottenAt = -Infinity
 
   constructor (options: ReceiptsOptions) {
     this.#options = options
@@ -57,7 +60,7 @@ export class Receipts {
   }
 
   /** Opens a request, and returns whether it must be served. If it repeats another, it gets its response here. */
-  admit (request: JobRequest, out: Outbox): boolean {
+  admit (request: JobRequest & Retried, out: Outbox): boolean {
     const { responses, store, bodies } = this.#options
     const call = callOf(request)
     if (call !== undefined && responses.calls.has(call)) {
@@ -68,7 +71,13 @@ export class Receipts {
     if (call === undefined) return true
     responses.calls.add(call)
     const row = store().rows.jobs!.findByKey(noTube, call)
-    if (row === -1) return true
+    if (row === -1) {
+      const { ageMs } = request.retry!
+      if (ageMs === 0 || this.#options.now() - ageMs > this.#forgottenAt) return true
+      const text = 'the request may have taken effect; the job queue has had too many others since to tell'
+      responses.reject(request, ErrorCode.REQUEST_TIMED_OUT, out, text)
+      return false
+    }
     const { kind, correlation } = request
     bodies.read([row], store(), out, ([body]) => {
       // The receipt may have been relocated meanwhile. A storage error would say that the call had no effect.
@@ -130,7 +139,12 @@ export class Receipts {
   }
 
   processDue (): void {
-    for (let left = removalsPerTurn; left > 0 && this.waitMs <= 0; left--) this.#remove(this.expiring.first)
+    const { rows, now } = this.#options
+    for (let left = removalsPerTurn; left > 0 && this.waitMs <= 0; left--) {
+      const { first, nextDue } = this.expiring
+      if (nextDue > now()) this.#forgottenAt = Math.max(this.#forgottenAt, nextDue - rows().jobs!.ttrMs(first))
+      this.#remove(first)
+    }
   }
 
   stop (): void {
@@ -141,17 +155,17 @@ export class Receipts {
 
   #put ({ sequence, timeoutMs }: RetryToken, columns: Partial<JobColumns>, body: Uint8Array): number {
     const dateMs = this.#options.dateMs()
-    const due = dateMs + Math.min(timeoutMs + lateMsMax, keepMsMax)
+    const keepMs = Math.min(timeoutMs + lateMsMax, keepMsMax)
     const { idempotencyKey = '', optional } = columns
     const state = RowState.receipt
     const row = {
-      due,
+      due: dateMs + keepMs,
       state,
       priority: 0,
       attempts: 0,
       token: sequence,
       idempotencyKey,
-      ttrMs: 0,
+      ttrMs: keepMs,
       tube: noTube,
       optional
     }

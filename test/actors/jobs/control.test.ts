@@ -125,6 +125,9 @@ t.test('receipts, debounce ids, pauses, traces and stack traces are bounded', as
   const held = await jobs.claim({ tubes: ['a'], limit: 2 })
   t.same(held.map(({ trace }) => trace), ['trace 1', undefined])
   t.same([await put(jobs, 'x', {}, token(2)), await put(jobs, 'x', {}, token(1))], [2, 3])
+  await jobs.cluster.run(10)
+  const forgotten = await jobs.call(putOf('x', {}, token(2, 'shop', 50_000)))
+  t.match(forgotten, { errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: /may have taken effect/ })
   for (const { id, token } of held) await jobs.finish(id, token, 'buried', { error: 'no', stack: `at ${id}` })
   t.match([await jobs.find(1), await jobs.find(2)], [{ stack: 'at 1' }, { stack: undefined, lastError: 'no' }])
   const pauses = ['p', 'p', 'q'].map(tube => ({ kind: 'pause-tube', tube, pauseMs: 1, isEndless: true }))
@@ -261,14 +264,18 @@ for (const isStrict of [true, false]) {
   })
 }
 
-t.test('a strict rate admits no more jobs within its period', async t => {
+t.test('a strict rate admits no more jobs within its period, which counts from the commit', async t => {
   const jobs = await open(t)
   await jobs.call(limitsOf({ rate: 20, perMs: 4000, isStrict: true }))
   await jobs.call({ kind: 'put-jobs', jobs: Array(99).fill(jobOf('x')) })
-  t.equal((await takeAll(jobs)).length, 20)
-  await jobs.cluster.run(3800)
+  const commit = await jobs.holdCommits()
+  const first = jobs.send(jobs.claimRequest({ tubes: ['a'], limit: 99 }))
+  await jobs.cluster.run(800)
+  await commit()
+  await jobs.cluster.run(3500)
+  t.equal(first().jobs.length, 20)
   t.same(await takeAll(jobs), [])
-  t.equal((await jobs.claim({ tubes: ['a'], limit: 99, waitMs: 300 })).length, 20)
+  t.equal((await jobs.claim({ tubes: ['a'], limit: 99, waitMs: 1000 })).length, 20)
 })
 
 t.test('a pause without end needs no tube, and survives a restart', async t => {

@@ -116,7 +116,7 @@ t.test("a worker's late delete completes its job, but cannot complete a blocked 
   const jobs = await open(t)
   const { root, middle, c } = await putTree(jobs, tree, 'run')
   for (const id of [c, middle]) await jobs.finish(id, 0, 'deleted', { isLate: true })
-  t.same(await childrenOf(jobs, root), ['cancelled', 'completed'])
+  t.same(await childrenOf(jobs, root), ['blocked', 'completed'])
 })
 
 t.test('a repeated flow puts nothing, also within one request', async t => {
