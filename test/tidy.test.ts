@@ -166,7 +166,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/broker/read-security-files.ts',
     'src/sasl/scram-keys.ts',
     'src/monitor/post.ts',
-    'src/jobs/broker-storage.ts',
+    'src/jobs/broker-tokens.ts',
     'src/jobs/mysql/debounces.ts',
     'src/jobs/schedules/rows.ts',
     'src/disk/folder-lock.ts',

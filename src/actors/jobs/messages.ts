@@ -46,7 +46,7 @@ export interface RetryToken {
   readonly ageMs: number
   readonly timeoutMs: number
 }
-/** A request that takes effect once if it has a token. Below feature level 14, only a {@link FinishJob} may have one, which is ignored. */
+/** A request that takes effect once if it has a token. Below feature level 14, only `finish-job` may have one. */
 export interface Retried {
   readonly retry?: RetryToken | undefined
 }

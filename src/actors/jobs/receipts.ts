@@ -142,7 +142,8 @@ export class Receipts {
     const { rows, now } = this.#options
     for (let left = removalsPerTurn; left > 0 && this.waitMs <= 0; left--) {
       const { first, nextDue } = this.expiring
-      if (nextDue > now()) this.#forgottenAt = Math.max(this.#forgottenAt, nextDue - rows().jobs!.ttrMs(first))
+      const writtenAt = Math.min(now(), nextDue - rows().jobs!.ttrMs(first))
+      if (nextDue > now()) this.#forgottenAt = Math.max(this.#forgottenAt, writtenAt)
       this.#remove(first)
     }
   }

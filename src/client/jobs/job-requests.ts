@@ -106,6 +106,7 @@ export class JobRequests {
     const level = needsControl ? jobControlLevel : needsLevel ? schedulesLevel : 0
     let isSent = false
     let attempts = 0
+    let wasFull = false
     return await retrying(
       this.#cluster.timeoutMs,
       async inTime => {
@@ -121,12 +122,13 @@ export class JobRequests {
           isSent = true
           const inFlight = leader.watch(node, step(connection, isRetry))
           // Only a repeatable request that is not a long poll is abandoned at the deadline. An abandoned call fails
-          // with the error of its previous attempt, which may wrongly imply that nothing was done.
-          const result = await (canRepeat && connect === undefined ? inTime(inFlight) : inFlight)
+          // with the error of its previous attempt, and that of a full disk would promise that nothing was stored.
+          const result = await (canRepeat && connect === undefined && !wasFull ? inTime(inFlight) : inFlight)
           take?.(result)
           return result
         } catch (error) {
           leader.invalidate(node)
+          wasFull = error instanceof RingMQError && error.code === errorName(ErrorCode.KAFKA_STORAGE_ERROR)
           throw error
         }
       },

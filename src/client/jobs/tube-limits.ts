@@ -2,12 +2,14 @@
 import { spanAsText } from '../../base/text/span.ts'
 import type { TubeCounts, TubeLimits } from './job-client.ts'
 
-export function limitsAsText ({ concurrency, keyConcurrency, rate, perMs, burst, attemptsMax }: TubeLimits): string {
+export function limitsAsText (
+  { concurrency, keyConcurrency, rate, perMs, burst, isStrict, attemptsMax }: TubeLimits
+): string {
   return [
     concurrency > 0 && `concurrency ${concurrency}`,
     keyConcurrency > 0 && `key concurrency ${keyConcurrency}`,
     rate > 0 && `rate ${rate}/${spanAsText(perMs)}`,
-    burst > 0 && burst !== rate && `burst ${burst}`,
+    rate > 0 && !isStrict && `burst ${burst || rate}`,
     attemptsMax > 0 && `attempts ${attemptsMax}`
   ].filter(Boolean).join(', ')
 }

@@ -238,7 +238,7 @@ t.test('results, errors and waits are hidden from a client that may not read the
   t.same(reported(waiting()), ['completed c!'])
 })
 
-t.test('an expired TTR and a lost worker are last errors, and postponing keeps the last one', async t => {
+t.test('an expired TTR and a lost worker are last errors, and postponing without an error keeps the last one', async t => {
   const jobs = await open(t)
   const { a } = await putTree(jobs, { name: 'a', ttrMs: 100 })
   await take(jobs, 'a')
@@ -247,7 +247,7 @@ t.test('an expired TTR and a lost worker are last errors, and postponing keeps t
   await jobs.call({ kind: 'abandon-jobs', tokens: [(await take(jobs, 'a')).token] })
   await jobs.call({ kind: 'abandon-jobs', tokens: [(await take(jobs, 'a')).token], postpone: true })
   const { token } = await take(jobs, 'a')
-  for (let i = 0; i < 2; i++) t.equal(await jobs.finish(a, token, 'ready', { postpone: true, error: 'later' }), true)
+  for (let i = 0; i < 2; i++) t.equal(await jobs.finish(a, token, 'ready', { postpone: true }), true)
   t.match(await jobs.find(a), { attempts: 2, lastError: takenBackErrors.lost })
 })
 

@@ -185,7 +185,10 @@ t.test('what exceeds a bound is refused with its cause', async t => {
   t.match(await jobs.call(setLimits({ concurrency: 1 })), refused(ErrorCode.UNSUPPORTED_VERSION, /level 13/))
   level++
   t.match(await jobs.call(setLimits({ rate: 1 })), refused(ErrorCode.INVALID_REQUEST, /period/))
-  t.match(await jobs.call(setLimits({ rate: 1, perMs: 60_001 })), refused(ErrorCode.INVALID_REQUEST, /up to 60000/))
+  t.match(
+    await jobs.call(setLimits({ rate: 1, perMs: 86_400_001 })),
+    refused(ErrorCode.INVALID_REQUEST, /up to 86400000/)
+  )
   t.match(await jobs.call(setLimits({ burst: 1 })), refused(ErrorCode.INVALID_REQUEST, /needs a rate/))
   const requests = [
     setLimits({ concurrency: 1 }),

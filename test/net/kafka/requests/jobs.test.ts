@@ -1,18 +1,25 @@
 /** The handlers of the job APIs reject some requests before they ask the leader. */
 import t from 'tap'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
-import { schedulesLevel } from '../../../../src/base/versions.ts'
+import { jobControlLevel, schedulesLevel } from '../../../../src/base/versions.ts'
 import { handleJobChildren, handleJobWait } from '../../../../src/net/kafka/requests/job-statuses.ts'
-import { handleJobFinish, handleJobLimits, handleJobPut } from '../../../../src/net/kafka/requests/jobs.ts'
+import {
+  handleJobCancel,
+  handleJobFind,
+  handleJobFinish,
+  handleJobLimits,
+  handleJobPut,
+  handleJobTubes
+} from '../../../../src/net/kafka/requests/jobs.ts'
 import { handleScheduleList, handleScheduleSet } from '../../../../src/net/kafka/requests/schedules.ts'
 
 type Handler = (exchange: never, request: never, context: never) => boolean
 
 /** The context has no gateway, so a request that is passed on throws. */
-function responseTo (handler: Handler, request: object, featureLevel = schedulesLevel): unknown {
+function responseTo (handler: Handler, request: object, featureLevel = jobControlLevel): unknown {
   let response: unknown
   const exchange = { version: 1, respond: (given: unknown) => (response = given) }
-  handler(exchange as never, request as never, { metadata: { cluster: { featureLevel } } } as never)
+  handler(exchange as never, { retry: null, ...request } as never, { metadata: { cluster: { featureLevel } } } as never)
   return response
 }
 
@@ -27,9 +34,12 @@ const job = {
   key: '',
   keepMs: 0,
   parent: -1,
-  onChildFailure: 0
+  onChildFailure: 0,
+  trace: '',
+  debounceId: '',
+  keepFailedMs: 0
 }
-const finished = { id: 1, token: 1, to: 0, delayMs: 0, priority: -1, error: '', value: null }
+const finished = { id: 1, token: 1, to: 0, delayMs: 0, priority: -1, error: '', value: null, retry: null }
 const wait = { token: 1, isNew: true, removedIds: [], ids: [1], maxWaitMs: 0 }
 
 t.test('below the feature level, the error names it', async t => {
@@ -48,11 +58,29 @@ t.test('below the feature level, the error names it', async t => {
   }
 })
 
+t.test('the control of jobs needs the next level', async t => {
+  const requests = [
+    [handleJobPut, { jobs: [{ ...job, debounceId: 'd' }] }],
+    [handleJobPut, { jobs: [{ ...job, keepFailedMs: 1 }] }],
+    [handleJobCancel, { id: 1 }],
+    [handleJobFind, { id: 0, tube: 'a', state: 0, ownId: 'key' }],
+    [handleJobTubes, { tube: 'a', kick: 0, pauseMs: 1, isEndless: true }],
+    [handleJobLimits, { tube: 'a', rate: 1, perMs: 60_001 }]
+  ] as const
+  for (const [handler, request] of requests) {
+    t.match(responseTo(handler, request, schedulesLevel), { errorMessage: /level 14, and the cluster is at 13/ })
+  }
+})
+
 t.test('a request beyond the bounds gets an error that names the cause', async t => {
   const { INVALID_REQUEST, MESSAGE_TOO_LARGE } = ErrorCode
   const cases = [
     [handleJobPut, { jobs: [{ ...job, parent: 0 }] }, INVALID_REQUEST, /must be a later job/],
     [handleJobPut, { jobs: [{ ...job, keepMs: -1 }] }, INVALID_REQUEST, /cannot be kept/],
+    [handleJobPut, { jobs: [{ ...job, keepFailedMs: -1 }] }, INVALID_REQUEST, /failed job cannot be kept/],
+    [handleJobPut, { jobs: [{ ...job, debounceId: 'é'.repeat(128) }] }, INVALID_REQUEST, /255 bytes/],
+    [handleJobPut, { jobs: [{ ...job, debounceId: 'd', ownId: 'key' }] }, INVALID_REQUEST, /both/],
+    [handleJobPut, { jobs: [{ ...job, parent: 1 }, { ...job, debounceId: 'd' }] }, INVALID_REQUEST, /of a flow/],
     [handleJobFinish, { jobs: [{ ...finished, value: new Uint8Array(65_537) }] }, MESSAGE_TOO_LARGE, /result .* 65536/],
     [handleJobFinish, { jobs: [{ ...finished, to: 3, value: new Uint8Array(1025) }] }, MESSAGE_TOO_LARGE, /progress/],
     [handleJobWait, { ...wait, ids: Array(10_001).fill(1) }, INVALID_REQUEST, /10000 job ids/],
