@@ -13,9 +13,9 @@ import { conformance } from './conformance.ts'
 import { claim, newJob } from './kit.ts'
 import { mysqlFeatures } from './mysql-features.ts'
 import { Detour, MySQLServer, withoutMySQL } from './mysql-server.ts'
+import { releasedSchedules } from './released-schedules.ts'
 
-// A busy machine is no failure.import { releasedSchedules } from './released-schedules.ts'
-
+// A busy machine is no failure.
 t.setTimeout(600_000)
 
 const options = withoutMySQL === undefined ? {} : { skip: withoutMySQL }

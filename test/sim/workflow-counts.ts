@@ -23,6 +23,8 @@ const kinds: Readonly<Record<string, (one: Counted, step: TimedStep) => boolean>
   'message-ticks': (one, { data }) => isTicked(one) && data !== undefined,
   'job-ticks': one => isPut(one) && one.ownId.includes('@'),
   'dropped-ticks': one => grows(one, row => row.optional.droppedTicks),
+  'backlogs': one => grows(one, row => row.optional.backlogMs),
+  'paused-schedules': one => grows(one, row => row.optional.isPaused),
   'zone-changes': one => isTicked(one) && one.row!.optional.utcOffsetMs !== one.after!.optional.utcOffsetMs,
   'schedules-put-back': one => isTicked(one) && one.after!.due < one.row!.due,
   'signals': one => enters(one, RowState.signal),
