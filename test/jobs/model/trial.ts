@@ -43,8 +43,8 @@ export async function runTrial (
   const count = (event: string): void => {
     counts[event] = (counts[event] ?? 0) + 1
   }
-  const runAll = async (left: number[]): Promise<unknown> =>
-    await Promise.all(Array.from({ length: programsAtOnce }, async () => {
+  const runAll = async (left: number[], atOnce: number): Promise<unknown> =>
+    await Promise.all(Array.from({ length: atOnce }, async () => {
       while (left.length > 0 && failures < failuresMax) {
         const seed = left.shift()!
         const violation = await runProgram(seed, { library, site, count, without })
@@ -54,14 +54,15 @@ export async function runTrial (
         onFailure({ seed, ...violation })
       }
     }))
-  await runAll(seeds.filter(seed => !isFullSeed(seed)))
+  await runAll(seeds.filter(seed => !isFullSeed(seed)), programsAtOnce)
   const dice = new Dice(seeds[0]!)
   const squeeze = async (): Promise<void> => {
     while (site.squeeze !== undefined && counts['programs'] !== seeds.length && failures < failuresMax) {
       await site.squeeze(dice)
     }
   }
-  await Promise.all([squeeze(), runAll(seeds.filter(isFullSeed))])
+  // These programs spend most of their time waiting for space.
+  await Promise.all([squeeze(), runAll(seeds.filter(isFullSeed), 2 * programsAtOnce)])
   return { failures, counts }
 }
 
