@@ -37,6 +37,7 @@ const topics: Readonly<Record<string, Topic>> = {
       'OrderedProducerOptions',
       'DelayedProducer',
       'DelayConditions',
+      'DelayedContent',
       'SerializerOptions',
       'TransactionProducer',
       'TransactionOptions'
@@ -101,7 +102,9 @@ const topics: Readonly<Record<string, Topic>> = {
       'ResultStorage',
       'FlowStorage',
       'LimitStorage',
-      'ScheduleStorage'
+      'ScheduleStorage',
+      'ControlStorage',
+      'ScheduleControlStorage'
     ]
   }
 }

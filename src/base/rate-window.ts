@@ -16,6 +16,12 @@ export interface Rate {
 
 const slices = 100
 
+/**
+ * Returns the window for a rate of jobs. It is a little longer than the period, because it counts reservations, and
+ * some of them take longer than others to reach their handlers.
+ */
+export const windowOf = ({ rate, perMs }: Rate): Rate => ({ rate, perMs: perMs + Math.min(perMs / 40, 100) })
+
 /** Returns how many starts the window admits now. */
 export function admittedStarts (starts: RecentStarts, { rate, perMs }: Rate, nowMs: number): number {
   let left = rate

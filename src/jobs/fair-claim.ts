@@ -3,7 +3,14 @@
  * ready jobs of one key form a lane. Jobs without a key have the empty one.
  */
 import { Heap, type HeapItem, isBefore } from '../base/collections/heap.ts'
-import { admittedStarts, nextStartMs, type Rate, type RecentStarts, recordStarts } from '../base/rate-window.ts'
+import {
+  admittedStarts,
+  nextStartMs,
+  type Rate,
+  type RecentStarts,
+  recordStarts,
+  windowOf
+} from '../base/rate-window.ts'
 import { RingMQError } from '../client/errors/error.ts'
 import { limitedTopicsMax } from './bounds.ts'
 import { expiredText, type Outcome } from './storage.ts'
@@ -114,7 +121,7 @@ export const unlimited: Limited = { limits: {}, tokens: 0, atMs: 0 }
 
 /** Returns how many jobs the rate admits. */
 export function tokensAt ({ limits, tokens, atMs, starts }: Limited, nowMs: number): number {
-  if (starts !== undefined) return admittedStarts(starts, limits as Rate, nowMs)
+  if (starts !== undefined) return admittedStarts(starts, windowOf(limits as Rate), nowMs)
   const { rate, perMs, burst } = limits
   return rate === undefined ? Infinity : Math.min(burst!, tokens + Math.max(0, nowMs - atMs) * rate / perMs!)
 }
@@ -123,7 +130,7 @@ export function tokensAt ({ limits, tokens, atMs, starts }: Limited, nowMs: numb
 export function charged (before: Limited, count: number, nowMs: number): Limited {
   const { limits, starts } = before
   const tokens = tokensAt(before, nowMs) - count
-  if (starts !== undefined) recordStarts(starts, limits as Rate, nowMs, count)
+  if (starts !== undefined) recordStarts(starts, windowOf(limits as Rate), nowMs, count)
   return { limits, tokens, atMs: nowMs, starts }
 }
 
@@ -150,7 +157,7 @@ export function nextTokenMs (limited: Limited, nowMs: number): number {
   const tokens = tokensAt(limited, nowMs)
   if (limited.starts !== undefined) {
     // A claim that takes all that is admitted now leaves the window closed until its oldest start has left.
-    return nextStartMs(limited.starts, { rate: rate - tokens, perMs: perMs! }, nowMs) || perMs!
+    return nextStartMs(limited.starts, windowOf({ rate: rate - tokens, perMs: perMs! }), nowMs) || perMs!
   }
   return Math.max(tokens < 1 ? 1 : unusedTokensMsMin, Math.ceil((1 - tokens % 1) * perMs! / rate))
 }

@@ -3,14 +3,11 @@
  * one of them decides, but both count each job, so that changing the limits admits no further jobs. They run on the
  * monotonic clock, so setting the date neither frees nor stops the tube.
  */
-import { nextStartMs, type Rate, type RecentStarts, recordStarts } from '../../base/rate-window.ts'
+import { nextStartMs, type Rate, type RecentStarts, recordStarts, windowOf } from '../../base/rate-window.ts'
 import type { TubeLimits } from './messages.ts'
 
 /** How long a new leader may hold a tube back for not knowing its usage. */
 const drainMsMax = 1000
-
-/** The window is a little longer than the period, because some jobs take longer than others to reach their workers. */
-const windowOf = ({ rate, perMs }: Rate): Rate => ({ rate, perMs: perMs + Math.min(perMs / 100, 100) })
 
 /** The stored usage, as JSON. The times of the starts count from `dateMs`, and `tokens` is null for a full bucket. */
 type Usage = [dateMs: number, tokens: number | null, starts: RecentStarts]

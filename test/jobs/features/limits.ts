@@ -92,7 +92,7 @@ export function limits (check: Check): void {
     await storage.setLimits('a', limits)
     t.strictSame(await storage.limits('a'), limits)
     t.equal((await take(await subject.connect(), 'a', 9)).length, 3)
-    t.ok(storage.canWait || await storage.sweep(['a']) <= 3_600_000, 'the sweep says when')
+    t.ok(storage.canWait || await storage.sweep(['a']) <= 3_601_000, 'the sweep says when')
     await subject.advance(2 * 3_600_000)
     t.equal((await take(storage, 'a', 9)).length, 1)
   })
