@@ -135,7 +135,7 @@ export class LocalSchedules {
   /** Returns whether the schedule has changed. */
   #step (schedule: Schedule | undefined): boolean {
     const store = this.#store
-    if (schedule === undefined) return true
+    if (schedule === undefined) return false
     const plan = this.#ticking.plan(schedule, store.nowMs, this.#isRunning(schedule))
     if (plan === undefined) return false
     const { id, name, topic } = schedule

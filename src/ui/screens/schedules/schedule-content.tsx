@@ -1,12 +1,12 @@
 /** The message or job of a schedule: how it is shown, and the fields that edit it. */
 import type { VNode } from 'preact'
-import { exactDuration } from '../../../base/text/units.ts'
 import type { Bytes } from '../../../console/api/schemas/common.ts'
 import { BytesView } from '../../components/bytes.tsx'
 import { Code } from '../../components/code.tsx'
 import { Input, numberOf, Row, Select, TextArea, type Values } from '../../components/fields.tsx'
 import type { Body, Result } from '../../state/api.ts'
 import { textOf } from '../../text/bytes.ts'
+import { typedDuration } from '../../text/format.ts'
 import { JobOptions, jobOptionsIn } from '../jobs/job-actions.tsx'
 import { HeadersField, headersIn } from '../messages/produce.tsx'
 import { overlapTexts } from './timing.tsx'
@@ -63,7 +63,6 @@ export function messageIn (
 }
 
 export function JobFields ({ schedule }: { schedule: OfJobs | undefined }): VNode {
-  const span = (ms: number | null): string | undefined => ms === null ? undefined : exactDuration(ms)
   const hint = schedule?.children.length ? 'The children of this job stay as they are.' : undefined
   return <>
     <Row>
@@ -77,10 +76,10 @@ export function JobFields ({ schedule }: { schedule: OfJobs | undefined }): VNod
     <JobOptions
       initial={schedule && {
         priority: String(schedule.priority),
-        ttr: span(schedule.ttrMs),
+        ttr: typedDuration(schedule.ttrMs),
         key: schedule.key ?? undefined,
-        keep: span(schedule.keepMs),
-        keepFailed: span(schedule.keepFailedMs)
+        keep: typedDuration(schedule.keepMs),
+        keepFailed: typedDuration(schedule.keepFailedMs)
       }} />
   </>
 }
