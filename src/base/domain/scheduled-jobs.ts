@@ -31,7 +31,11 @@ export function unpackJobs<Job> (bytes: Uint8Array): ScheduledJobs<Job> {
   const packed = bufferOf(bytes)
   let end = 4 + packed.readUInt32BE()
   const { jobs, onChildFailure } = JSON.parse(packed.toString('utf8', 4, end)) as ScheduledJobs<{ body: number }>
-  return { jobs: jobs.map(job => ({ ...job, body: packed.subarray(end, end += job.body) }) as Job), onChildFailure }
+  const unpacked = jobs.map(job => {
+    end += job.body
+    return { ...job, body: packed.subarray(end - job.body, end) } as Job
+  })
+  return { jobs: unpacked, onChildFailure }
 }
 
 /** Returns why a schedule cannot store these bytes, or undefined if it can. */
