@@ -1,11 +1,15 @@
 /** The job client when its leader goes silent. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import type { Connection } from '../../../src/client/cluster/connection.ts'
+import { BrokerError } from '../../../src/client/errors/broker-error.ts'
 import { JobClient } from '../../../src/client/jobs/job-client.ts'
+import { JobRequests } from '../../../src/client/jobs/job-requests.ts'
 import { until } from '../../until.ts'
-import { serveApis } from '../kit.ts'
+import { serveApis, serveJobs } from '../kit.ts'
 
 t.test('requests leave a silent leader when a replica names another one', async t => {
   let [leaderId, outstanding] = [1, 0]
@@ -84,4 +88,16 @@ t.test('a put whose leader was deposed is repeated only with an own id, and othe
   await t.rejects(client.put([job]), { code: 'REQUEST_TIMED_OUT', message: /may have taken effect/ })
   t.match(await client.put([{ ...job, uniqueId: 'x' }]), [{ id: 7 }])
   t.equal(puts, 3)
+})
+
+t.test('a retry that outlasts the deadline does not fail with the full disk of the attempt before it', async t => {
+  const { host, port } = await serveJobs(t, () => ({ errorCode: 0 }))
+  const timeoutMs = 1500
+  const cluster = new Cluster(clusterAt({ brokers: `${host}:${port}`, timeoutMs }))
+  t.teardown(() => cluster.close())
+  const outcome = await new JobRequests(cluster).withLeader(async (_, isRetry) => {
+    if (!isRetry) throw new BrokerError(ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is full')
+    return await sleep(timeoutMs, 'stored')
+  }, {})
+  t.equal(outcome, 'stored')
 })
