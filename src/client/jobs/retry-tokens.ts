@@ -6,7 +6,7 @@ import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uint53 } from '../../base/prng.ts'
 
 const timeoutMsMax = 24 * 3_600_000
-let sender: string | undefined
+const sender = uint53(cryptoRandom).toString(36) + uint53(cryptoRandom).toString(36)
 let lastSequence = 0
 
 /** Returns the token for an attempt of one call. */
@@ -17,7 +17,7 @@ export function retryTokens (timeoutMs: number): RetryTokens {
   const sequence = ++lastSequence
   const startMs = systemClock.monotonicMs()
   return isRetry => ({
-    sender: sender ??= uint53(cryptoRandom).toString(36) + uint53(cryptoRandom).toString(36),
+    sender,
     sequence,
     ageMs: isRetry ? Math.floor(systemClock.monotonicMs() - startMs) : 0,
     timeoutMs: Math.ceil(Math.min(timeoutMs, timeoutMsMax))
