@@ -78,6 +78,10 @@ declare const client: import('ringmq').RingMQ, consumer: import('ringmq').Consum
 declare const message: import('ringmq').ConsumedMessage, queue: import('ringmq/jobs').JobQueue
 declare const RingMQ: typeof import('ringmq').RingMQ, startBroker: typeof import('ringmq').startBroker
 declare const Task: typeof import('ringmq/jobs').Task
+type TaskOf<Value, Result = unknown> = import('ringmq/jobs').Task<Value, Result>
+declare const emails: TaskOf<{ to: string }>, imports: TaskOf<{ url: string }>, index: TaskOf<{ document: number }>
+declare const resize: TaskOf<string, string>, photos: string[], url: string, messageId: string
+declare function pack (album: unknown, files: string[]): Promise<void>
 interface Order { item: string }
 declare function store (value: unknown): Promise<void>
 declare function sendMail (value: unknown): Promise<void>
