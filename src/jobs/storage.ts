@@ -115,7 +115,8 @@ export interface JobStorage
   /**
    * Reserves up to `count` ready jobs of these topics, by lowest priority value and then lowest id. Each job has its
    * own TTR. If the jobs are many or large, it may return fewer, but at least one if any is ready. It may pass over a
-   * job that another call has locked. If a storage repeats a claim, it may first release the jobs of the lost attempt.
+   * job that another call has locked. If a storage repeats or abandons a claim, the jobs of the lost attempt may be
+   * reserved for a while, at most for their TTR.
    *
    * @param token    a new token for each call; together with a job's id, it identifies the reservation
    * @param waiting  if the storage can wait, the call waits for a job until this signal is aborted

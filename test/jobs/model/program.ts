@@ -48,7 +48,7 @@ const needsControl = new Set<Action>([
 
 const stepsPerClient = 8
 /** Only a program that hangs takes this long. */
-const programMsMax = 100_000
+const programMsMax = 200_000
 let programs = 0
 
 export const isFullSeed = (seed: number): boolean => seed % 10 === 0

@@ -18,7 +18,6 @@ export async function setSchedule (client: Client): Promise<void> {
   const name = nameFor(client, plan.topic)
   const overlap = dice.pick(['skip', 'allow'])
   const timing = { every: hourMs, offset: tickMs % hourMs, window: '30m', overlap } as const
-  // A broker's clock may lag by a turn of its event loop, so a schedule that is set just after the tick may get it.
   await client.call(
     'stores',
     `setSchedule ${name} ${overlap} ${described(plan)}`,

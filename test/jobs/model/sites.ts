@@ -42,7 +42,7 @@ export interface Site {
   readonly commitsLate?: boolean
   /** Whether the storage repeats a refused call until its timeout, which is therefore short while it is full. */
   readonly repeatsRefused?: boolean
-  /** "If a storage repeats a claim, it may first release the jobs of the lost attempt." */
+  /** "If a storage repeats or abandons a claim, the jobs of the lost attempt may be reserved for a while." */
   readonly repeatsClaims?: boolean
   /** "A database that has no space left for its own pages may reject any call with `QUEUE_FULL`." */
   readonly lacksReserve?: boolean

@@ -56,8 +56,9 @@ export async function runTrial (
     }))
   await runAll(seeds.filter(seed => !isFullSeed(seed)), programsAtOnce)
   const dice = new Dice(seeds[0]!)
+  const isOver = (): boolean => counts['programs'] === seeds.length || failures >= failuresMax
   const squeeze = async (): Promise<void> => {
-    while (site.squeeze !== undefined && counts['programs'] !== seeds.length && failures < failuresMax) {
+    while (site.squeeze !== undefined && !isOver()) {
       await site.squeeze(dice)
     }
   }

@@ -9,6 +9,8 @@ import type { Link } from './link.ts'
 import type { Model, Named, Outcome } from './model.ts'
 import { nameIn } from './plans.ts'
 
+/** A waiting claim closes its connection if the brokers do not respond for about this long after its end. */
+const giveUpMs = 1900
 const givenBack: Outcome = { to: 'waiting', delay: 'none', isPostponed: true }
 
 export const claimedOf = ({ id, body, attempts }: StoredJob): Named & { attempts: number } => ({
@@ -37,7 +39,7 @@ export function recordUnseenClaims (
   }
 
   storage.claim = async (topics, count, realToken, waiting) => {
-    const [start, closes] = [history.next(), link?.closes]
+    const [start, startMs, closes] = [history.next(), performance.now(), link?.closes]
     const topic = plans.topics.find(topic => plans.real(topic) === topics[0])!
     const record = (count: number, seen?: Named[]): { call: Call, token: string } => {
       const token = plans.name('t')
@@ -47,13 +49,14 @@ export function recordUnseenClaims (
       return { call, token }
     }
     const jobs = await claim(topics, count, realToken, waiting).catch(error => failed(record(count).call, error))
-    if (site.repeatsClaims === true && link?.closes !== closes) {
+    const mayHaveGivenUp = waiting?.aborted === true && performance.now() - startMs >= giveUpMs
+    if (site.repeatsClaims === true && (link?.closes !== closes || mayHaveGivenUp)) {
       const { call, token } = record(count)
       const step = (model: Model): void => {
         while (model.finish(model.held(token), givenBack) === 'ok');
       }
       call.after = { ...call, effect: 'optional' }
-      Object.assign(call, { text: `${call.text}, and give back`, step })
+      Object.assign(call, { text: `${call.text}, and give back`, effect: 'unknown', step })
     }
     for (const job of jobs) unseen.set(`${job.id} ${realToken}`, record(1, [claimedOf(job)]))
     return jobs
