@@ -1,10 +1,13 @@
 /** Gives a handler the results of its job's children, and makes sure that it does not take a missing one for empty. */
-import { RingMQError } from '../client/errors/error.ts'
+import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import type { Job } from './job.ts'
 import { parsed, parsedStatus, type TaskChildStatus } from './job-status.ts'
 import { PermanentError } from './permanent-error.ts'
 import type { QueueCore } from './queue-core.ts'
 import type { StoredChild } from './storage-features.ts'
+
+/** The topic is no property of a task, because subclasses have their own by that name. */
+export const taskTopics = new WeakMap<object, string>()
 
 export class ChildResults {
   readonly #core: QueueCore
@@ -19,7 +22,9 @@ export class ChildResults {
   }
 
   /** @throws PermanentError  if a child has no result to give */
-  async results (topic: string | undefined): Promise<unknown[]> {
+  async results (task: object | undefined): Promise<unknown[]> {
+    const topic = task && taskTopics.get(task)
+    if (task !== undefined && topic === undefined) throw invalidArgument('task', task, 'a Task')
     return (await this.#read()).filter(child => child.topic === (topic ?? child.topic)).map(child => {
       if (child.state !== 'done' || child.isResultDropped === true) throw missingResult(child)
       return child.result && parsed(child.result)
@@ -30,9 +35,9 @@ export class ChildResults {
    * A handler that tests `isResultDropped` knows what to do without a result, so this call cannot throw for one. It
    * notes what the handler reads instead, for {@link check}.
    */
-  async statuses<Result> (): Promise<Array<TaskChildStatus<Result>>> {
+  async statuses (): Promise<TaskChildStatus[]> {
     return (await this.#read()).map(child => {
-      const status = { ...parsedStatus<Result, unknown>(child), id: child.id, topic: child.topic }
+      const status = { ...parsedStatus(child), id: child.id, topic: child.topic }
       if (child.isResultDropped !== true) return status
       return Object.defineProperties(status, {
         isResultDropped: { get: () => (this.#hasChecked = true) },

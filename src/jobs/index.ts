@@ -63,6 +63,6 @@ export type {
   StoredStatus
 } from './storage-features.ts'
 export { Task } from './task.ts'
-export type { ResultSource, Serializer, TaskOptions, TaskRun } from './task-options.ts'
+export type { ResultSource, Serializer, TaskContext, TaskDefinition, TaskOptions, TaskRun } from './task-options.ts'
 
 if (nodeProblem !== undefined) throw new Error(nodeProblem)

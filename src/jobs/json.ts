@@ -1,21 +1,24 @@
-type Omitted = undefined | symbol | ((...args: never[]) => unknown)
-
 /**
  * The type that a value has after `JSON.stringify` and `JSON.parse`. A `Date` becomes a string, a `Map` or `Set`
- * becomes an empty object, and methods are lost.
+ * becomes an empty object, and methods are lost. In generic code, where `T` is not known yet, it can be used as a `T`.
  */
-export type Json<T> = unknown extends T ? T
-  : T extends string | number | boolean | null | undefined | void ? T
-  : T extends { toJSON(): infer Plain } ? Json<Plain>
-  : T extends Omitted ? undefined
+export type Json<T> = OnceKnown<T, Parsed<T>>
+
+/** While `T` is a type parameter, the compiler cannot decide the condition, and takes the index signature. */
+type OnceKnown<T, Then> = ({ known: Then } & Record<string, T>)[[T] extends [infer _] ? 'known' : string]
+
+type Method = (...args: never[]) => unknown
+
+/** No condition has `T` on its right side, or a `Task<Order, Invoice>` would not be a `Task<Order, unknown>`. */
+type Parsed<T> = T extends string | number | boolean ? T
+  : T extends { toJSON(): infer Plain } ? Parsed<Plain>
+  : T extends symbol | Method ? undefined
   : T extends bigint ? never
-  : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | RegExp ? Record<never, never>
-  : T extends readonly [] | readonly [unknown, ...unknown[]] ? { [Index in keyof T]: Item<T[Index]> }
+  : T extends ReadonlyMap<unknown, unknown> | ReadonlySet<unknown> | RegExp | ArrayBuffer ? Record<never, never>
+  : T extends ArrayBufferView ? Record<number, number>
+  : T extends readonly [] | readonly [unknown, ...unknown[]] ? { [Index in keyof T]: Item<Required<T>[Index]> }
   : T extends ReadonlyArray<infer Member> ? Array<Item<Member>>
-  : { [Name in keyof T as WrittenName<Name, T[Name]>]: Json<T[Name]> }
+  : T extends object ? { [Name in keyof T]: Json<T[Name]> }
+  : T
 
-type Item<T> = unknown extends T ? T : T extends Omitted ? null : Json<T>
-
-type WrittenName<Name, Value> = unknown extends Value ? Name
-  : [Value] extends [Exclude<Omitted, undefined>] ? never
-  : Exclude<Name, symbol>
+type Item<T> = OnceKnown<T, T extends undefined | symbol | Method ? null : Parsed<T>>

@@ -4,7 +4,7 @@ import type { Duration } from '../client/arguments.ts'
 import { invalidArgument } from '../client/errors/error.ts'
 import { checkedCount, checkedDuration, checkedTopic, checkOptions, warnIfSeconds } from './arguments.ts'
 import type { Job } from './job.ts'
-import type { TaskChildStatus, TaskStatus } from './job-status.ts'
+import type { ChildStatus, TaskChildStatus, TaskStatus } from './job-status.ts'
 import type { Json } from './json.ts'
 
 /** Turns values into the bodies of jobs, and back. */
@@ -15,7 +15,7 @@ export interface Serializer<T> {
   deserialize(body: Buffer): T
 }
 
-/** The context that a handler receives in addition to its value. */
+/** The basic part of a {@link TaskContext}, which is all that a unit test must provide for most handlers. */
 export interface TaskRun<Progress = unknown> {
   readonly job: Job
   /**
@@ -34,6 +34,12 @@ export interface TaskRun<Progress = unknown> {
    * most ten times a second. A value that cannot be sent does not fail the job; `onError` gets the first such error.
    */
   readonly progress: (progress: Progress) => void
+  /** Returns what has become of the job's children in a flow, in the order in which they were put. */
+  readonly children: <Result = unknown>() => Promise<Array<ChildStatus<Result, unknown>>>
+}
+
+/** What a handler receives in addition to its value. */
+export interface TaskContext<Progress = unknown> extends TaskRun<Progress> {
   /**
    * Returns the results of the job's children in a flow, in the order in which they were put. Given a task, it returns
    * those of that task's children, with their type. If a child has failed, was cancelled or has lost its result, it
@@ -45,19 +51,18 @@ export interface TaskRun<Progress = unknown> {
    * JSON. A result that is not JSON comes as a string, or as a Buffer if it is not UTF-8. If the handler reads a
    * dropped result and never looks at `isResultDropped`, its job is buried.
    */
-  readonly children: <Result = unknown>() => Promise<Array<TaskChildStatus<Result>>>
+  readonly children: (<Result = unknown>() => Promise<Array<TaskChildStatus<Result>>>) & TaskRun['children']
 }
 
 /** A task, as `results` takes it. */
 export interface ResultSource<Result> {
-  readonly topic: string
   /** Returns what has become of one of the task's jobs. */
   status(id: number): Promise<TaskStatus<Result>>
 }
 
 /**
  * Options of `new Task()`. `T` is the type of its values, `Result` what its handler returns, and `Progress` what it
- * reports. A task that only puts jobs needs no `handler`.
+ * reports. For a task whose handler is absent or calls `results`, use the type {@link TaskDefinition}.
  */
 export interface TaskOptions<T, Result = unknown, Progress = unknown> {
   /** The topic of the task's jobs in the queue. */
@@ -93,6 +98,12 @@ export interface TaskOptions<T, Result = unknown, Progress = unknown> {
   readonly onError?: ((error: unknown, job: Job | undefined) => void) | undefined
 }
 
+/** The {@link TaskOptions} of any task. */
+export interface TaskDefinition<T, Result = unknown, Progress = unknown> extends Omit<TaskOptions<T>, 'handler'> {
+  /** Processes one job. A task that only puts jobs needs no handler. */
+  readonly handler?: ((value: T, context: TaskContext<Progress>) => Result | PromiseLike<Result>) | undefined
+}
+
 const optionNames = [
   'topic',
   'handler',
@@ -110,7 +121,7 @@ const backOffMsMax = 3_600_000
 /** The options of a task, with their defaults. */
 export interface TaskSettings {
   readonly topic: string
-  readonly handler: TaskOptions<unknown>['handler'] | undefined
+  readonly handler: TaskDefinition<unknown>['handler']
   readonly serializer: Serializer<unknown>
   readonly concurrency: number
   readonly retries: number
@@ -121,7 +132,7 @@ export interface TaskSettings {
 }
 
 /** @throws RingMQError  INVALID_ARGUMENT */
-export function taskSettings (options: Partial<TaskOptions<unknown>> = {}): TaskSettings {
+export function taskSettings (options: Partial<TaskDefinition<unknown>> = {}): TaskSettings {
   checkOptions(options, optionNames)
   const { topic, handler, serializer = json, concurrency = 1, retries = defaultRetries, onError } = options
   for (const [name, callback] of Object.entries({ handler, onError })) {

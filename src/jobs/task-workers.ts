@@ -19,7 +19,7 @@ import type { QueueCore } from './queue-core.ts'
 import { Reservation } from './reservation.ts'
 import { currentHandler, giveBackMsMax, givenBack, reactMsMax, untilStopped, within } from './stopping.ts'
 import type { Outcome } from './storage.ts'
-import { json, type TaskRun, type TaskSettings } from './task-options.ts'
+import { json, type TaskContext, type TaskSettings } from './task-options.ts'
 
 /** The back-off between attempts to reserve while the storage is failing. */
 const outageBackOff: BackOff = { firstMs: 500, msMax: 5000 }
@@ -161,13 +161,13 @@ export class TaskWorkers {
     const { job: stored, signal } = reservation
     const job = { ...stored, attempts: stored.attempts + this.#core.releases.of(stored.id) }
     const children = new ChildResults(this.#core, job)
-    const run: TaskRun = {
+    const run: TaskContext = {
       job,
       signal,
       postpone: delay => this.#postpone(job, delay),
       progress: progress => reservation.report(progress, error => this.#report(error, job)),
-      results: task => children.results(task?.topic) as Promise<never>,
-      children: () => children.statuses()
+      results: task => children.results(task) as Promise<never>,
+      children: () => children.statuses() as Promise<never>
     }
     const awaits = (id: number): void => {
       if (id !== job.id) isolation.leave(worker)

@@ -3,13 +3,14 @@ import { invalidArgument } from '../client/errors/error.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
 import { warnOnce } from '../client/warnings.ts'
 import { checkedDuration, checkOptions, type PutOptions } from './arguments.ts'
+import { taskTopics } from './child-results.ts'
 import type { Flow, FlowChild, ScheduledJob } from './feature-arguments.ts'
 import { coreOf, JobQueue } from './job-queue.ts'
 import { type JobStatus, parsed, parsedStatus, type TaskStatus, type WaitForOptions } from './job-status.ts'
 import type { Json } from './json.ts'
 import type { StopOptions, UniqueJob } from './queue-options.ts'
 import type { AddedJob } from './storage-control.ts'
-import { type Serializer, type TaskOptions, taskSettings } from './task-options.ts'
+import { type Serializer, type TaskDefinition, taskSettings } from './task-options.ts'
 import { TaskWorkers } from './task-workers.ts'
 
 /**
@@ -24,30 +25,30 @@ import { TaskWorkers } from './task-workers.ts'
  * await emails.put({ to: 'anna@example.com' }, { delay: '5m' })
  */
 export class Task<T, Result = unknown, Progress = unknown> {
-  /** The topic of the task's jobs. */
-  readonly topic: string
+  readonly #topic: string
   readonly #queue: JobQueue
   readonly #serializer: Serializer<T>
   readonly #workers: TaskWorkers
 
   /** @throws RingMQError  INVALID_ARGUMENT */
-  constructor (queue: JobQueue, options: Partial<TaskOptions<T, Result, Progress>> & { readonly topic: string }) {
+  constructor (queue: JobQueue, options: TaskDefinition<T, Result, Progress>) {
     if (!(queue instanceof JobQueue)) throw invalidArgument('queue', queue, 'a JobQueue')
-    const settings = taskSettings(options as Partial<TaskOptions<unknown>>)
-    this.topic = settings.topic
+    const settings = taskSettings(options as TaskDefinition<unknown>)
+    this.#topic = settings.topic
     this.#queue = queue
     this.#serializer = settings.serializer as Serializer<T>
     this.#workers = new TaskWorkers(coreOf(queue), { ...settings, handler: settings.handler?.bind(this) })
+    taskTopics.set(this, settings.topic)
   }
 
   /** Puts a job for this value. @returns its id */
   async put (value: T, options: PutOptions = {}): Promise<number> {
-    return await this.#queue.put(this.topic, this.#serializer.serialize(value), options)
+    return await this.#queue.put(this.#topic, this.#serializer.serialize(value), options)
   }
 
   /** Puts a job for this value, and also says whether it is new or its `uniqueId` was taken. */
   async add (value: T, options: PutOptions = {}): Promise<AddedJob> {
-    return await this.#queue.add(this.topic, this.#serializer.serialize(value), options)
+    return await this.#queue.add(this.#topic, this.#serializer.serialize(value), options)
   }
 
   /**
@@ -94,7 +95,7 @@ export class Task<T, Result = unknown, Progress = unknown> {
    * @throws RingMQError  NOT_FOUND
    */
   async cancel (job: number | Pick<UniqueJob, 'uniqueId'>): Promise<boolean> {
-    return await this.#queue.cancel(typeof job === 'object' ? { ...job, topic: this.topic } : job)
+    return await this.#queue.cancel(typeof job === 'object' ? { ...job, topic: this.#topic } : job)
   }
 
   /** Returns what has become of a job, with its result or progress as the handler has given it, by way of JSON. */
@@ -139,7 +140,7 @@ export class Task<T, Result = unknown, Progress = unknown> {
   }
 
   #jobOf<Options extends object> (value: T, options: Options): Options & Pick<FlowChild, 'topic' | 'body'> {
-    return { ...options, topic: this.topic, body: this.#serializer.serialize(value) }
+    return { ...options, topic: this.#topic, body: this.#serializer.serialize(value) }
   }
 
   #parsed (id: number, status: JobStatus): TaskStatus<Result, Progress> {

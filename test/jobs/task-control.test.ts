@@ -1,7 +1,8 @@
 /** What tasks do with cancellations, missing results, nested jobs and stack traces, on the storage in memory. */
 import { once } from 'node:events'
 import t from 'tap'
-import { JobQueue, type JobStorage, MemoryStorage, PermanentError, Task, type TaskRun } from '../../src/jobs/index.ts'
+import { JobQueue, type JobStorage, MemoryStorage, PermanentError, Task, type TaskContext, type TaskRun } from '../../src/jobs/index.ts'
+import { NamedTask } from '../compat/0727fdaa/task-types.ts'
 import { until } from '../until.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
@@ -69,7 +70,7 @@ t.test('while failed flows fill the budget, no parent takes a dropped result for
   await using queue = await new JobQueue({ storage: new MemoryStorage({ bytesMax: 400_000, clock }) }).start()
   const page = new Task(queue, { topic: 'page', retries: 0, onError, handler: (size: number) => 'x'.repeat(size) })
   const ways = {
-    results: async ({ results }: TaskRun) => (await results(page)).join('').length,
+    results: async ({ results }: TaskContext) => (await results(page)).join('').length,
     careless: async ({ children }: TaskRun) => (await children()).map(({ result }) => result).join('').length,
     careful: async ({ children }: TaskRun) =>
       (await children()).map(({ result, isResultDropped }) => isResultDropped ? 0 : result)[0]
@@ -189,7 +190,8 @@ t.test('the types of results and progress say what arrives', async t => {
   t.ok(status.result.at)
   if (status.state !== 'done') throw new Error(status.state)
   const at = '1970-01-01T00:00:00.000Z'
-  t.strictSame(status.result, { at, tags: {}, pair: [1, at] } satisfies typeof status.result)
+  t.strictSame(status.result, { at, tags: {}, pair: [1, at] } satisfies Partial<typeof status.result>)
+  t.equal(status.result.print satisfies undefined, undefined)
   t.equal(status.result.at satisfies string, at)
 })
 
@@ -207,4 +209,17 @@ t.test('wrong arguments of the control calls name their cause', async t => {
   ]
   for (const [call, message] of calls) await t.rejects(call(), { code: 'INVALID_ARGUMENT', message })
   t.strictSame(await queue.allStats(), new Map())
+})
+
+t.test('a subclass may have its own topic, and results takes only tasks', async t => {
+  await using queue = await new JobQueue().start()
+  const child = new NamedTask<void, number>(queue, { topic: 'a', handler: () => 7 })
+  const handler = async (_: void, { results }: TaskContext): Promise<number[]> => {
+    await t.rejects(results('a' as never), { code: 'INVALID_ARGUMENT' })
+    return await results(child)
+  }
+  const parent = new Task(queue, { topic: 'b', handler })
+  for (const task of [child, parent]) task.start()
+  const id = await parent.putFlow(undefined, { keep, children: [child.child()] })
+  t.strictSame(await parent.waitFor(id), { state: 'done', result: [7] })
 })
