@@ -88,6 +88,8 @@ export class BrokerStorage implements JobStorage {
     this.#jobs?.close()
     this.#cluster?.close()
     this.#jobs = new JobClient(source instanceof Cluster ? source : this.#cluster = new Cluster(source))
+    // A client's queue has no start that could report an outage, so each of its calls deals with that itself.
+    if (source instanceof Cluster) return
     try {
       // The first request makes the brokers create the job queue if it does not exist.
       await this.#request(async client => await client.reach(), { opens: true })
@@ -196,10 +198,6 @@ export class BrokerStorage implements JobStorage {
     const status = await this.#client(client => client.wait(id, waiting), { waits: true })
     if (status === undefined) return { state: 'pending' }
     return status.isGone ? { state: 'unknown' } : storedStatus(status)
-  }
-
-  async statuses (jobs: ReadonlyArray<{ readonly id: number }>): Promise<StoredStatus[]> {
-    return (await this.#request(async client => await client.statuses(jobs.map(({ id }) => id)))).map(storedStatus)
   }
 
   async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {

@@ -1,7 +1,8 @@
 /** The calls that name a job by its id, and so must first find out in which state it is and who holds it. */
 import { RingMQError } from '../client/errors/error.ts'
 import { checkedId } from './arguments.ts'
-import type { QueueCore } from './queue-core.ts'
+import type { Job } from './job.ts'
+import { QueueCore } from './queue-core.ts'
 import { currentHandler } from './stopping.ts'
 import type { JobStorage, Outcome, SeenJob } from './storage.ts'
 import type { StoredChild } from './storage-features.ts'
@@ -21,16 +22,13 @@ export async function findJob (storage: JobStorage, id: number): Promise<SeenJob
 export async function deleteById (core: QueueCore, id: number): Promise<void> {
   const hold = core.held.byId(id)
   const handler = currentHandler.getStore()
-  const isOwnHandler = handler?.job.id === id && handler.owners.includes(core)
-  // A worker that has released or buried its job has not done it.
-  const isTaken = hold?.isTaken === true && (hold.outcome ?? deleted).to === 'deleted'
-  const own = isOwnHandler ? handler.job : isTaken ? hold.job : undefined
-  if (own !== undefined) {
-    if (await core.store(own, deleted)) return
-    const job = await findJob(core.storage, id)
-    if (!await move(core, job, { to: 'deleted', isLate: true })) throw wrongState(id, job, unreserved)
-    return
+  if (handler?.job.id === id) {
+    const { job, owners } = handler
+    const own = owners.find(owner => owner instanceof QueueCore)!
+    // A program may put and work with separate queues. If the token is valid here, they share their jobs.
+    if (own === core || await core.storage.extend(job, job.token)) return await complete(own, id, job)
   }
+  if (core.held.isTaken(id)) return await complete(core, id, hold?.job)
   // No status or parent shows how a job without a result has ended. Its token removes it from any storage.
   if (hold?.hasHandler === true && hold.job.keepsResult !== true && await core.store(hold.job, deleted)) {
     return hold.onCancelled?.()
@@ -42,6 +40,12 @@ export async function deleteById (core: QueueCore, id: number): Promise<void> {
   })
   if (cancellation !== 'cancelled') throw wrongState(id, cancellation === undefined ? job : undefined, unreserved)
   core.cancelled(id)
+}
+
+async function complete (core: QueueCore, id: number, held: Job | undefined): Promise<void> {
+  if (held !== undefined && await core.store(held, deleted)) return
+  const job = await findJob(core.storage, id)
+  if (!await move(core, job, { to: 'deleted', isLate: true })) throw wrongState(id, job, unreserved)
 }
 
 export async function kickById (core: QueueCore, id: number): Promise<void> {

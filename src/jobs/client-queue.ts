@@ -15,7 +15,10 @@ export class ClientQueue {
   readonly #core: QueueCore
 
   constructor (runs: Runs, open: () => Promise<Cluster>) {
-    this.queue = new JobQueue({ storage: storageOn(open) })
+    // The client may have begun to close by the time the storage is loaded for an earlier call.
+    const opening = open()
+    opening.catch(() => {})
+    this.queue = new JobQueue({ storage: storageOn(() => opening) })
     const core = this.#core = coreOf(this.queue)
     core.startsOnDemand = true
     runs.run(async ({ stop, expired }) => {

@@ -19,10 +19,13 @@ export interface Hold {
 }
 
 const cleanAtMin = 1000
+const lapsedMax = 10_000
 
 export class HeldJobs {
   /** The holds by job id. A new reservation replaces an earlier one, which has expired. */
   readonly #holds = new Map<number, Hold>()
+  /** The ids of taken jobs whose reservations have ended without an outcome. Their workers may still complete them. */
+  readonly #lapsed = new Set<number>()
   /** The number of running handlers. A handler may keep running after it has finished its job. */
   #handlers = 0
   /** Expired holds are removed when the map reaches this size. They come from workers that never finish their jobs. */
@@ -40,6 +43,7 @@ export class HeldJobs {
       { job, deadlineMs, hasHandler: false, isTaken: false, outcome: undefined, onCancelled: undefined }
     hold.deadlineMs = deadlineMs
     this.#holds.set(job.id, hold)
+    this.#lapsed.delete(job.id)
     if (this.#holds.size >= this.#cleanAt) {
       this.#clean()
       this.#cleanAt = Math.max(cleanAtMin, 2 * this.#holds.size)
@@ -72,7 +76,23 @@ export class HeldJobs {
     return [...new Set(this.all().filter(({ deadlineMs }) => deadlineMs > now).map(({ job }) => job.topic))]
   }
 
+  /** Whether the program works on the job itself, even if too late. Releasing or burying a job ends that work. */
+  isTaken (id: number): boolean {
+    const hold = this.#holds.get(id)
+    return hold === undefined ? this.#lapsed.has(id) : hold.isTaken && (hold.outcome?.to ?? 'deleted') === 'deleted'
+  }
+
+  /** Drops a job whose reservation has turned out to be over. */
+  lapse (job: Job): void {
+    if (this.of(job) === undefined) return
+    const isTaken = this.isTaken(job.id)
+    this.drop(job)
+    if (isTaken) this.#lapsed.add(job.id)
+    if (this.#lapsed.size > lapsedMax) this.#lapsed.delete(this.#lapsed.values().next().value!)
+  }
+
   drop (job: Job): void {
+    this.#lapsed.delete(job.id)
     if (this.of(job) !== undefined) this.#holds.delete(job.id)
     if (this.isIdle) this.#wake()
   }
@@ -110,6 +130,6 @@ export class HeldJobs {
 
   #clean (): void {
     const now = systemClock.monotonicMs()
-    for (const [id, hold] of this.#holds) if (!hold.hasHandler && hold.deadlineMs <= now) this.#holds.delete(id)
+    for (const hold of this.#holds.values()) if (!hold.hasHandler && hold.deadlineMs <= now) this.lapse(hold.job)
   }
 }

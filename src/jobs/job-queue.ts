@@ -1,6 +1,5 @@
 /** The public job queue. It validates arguments, and delegates the jobs to a storage. */
 import { searchBounds } from '../base/domain/job-search.ts'
-import { unlessAborted } from '../client/arguments.ts'
 import { invalidArgument, RingMQError, shown } from '../client/errors/error.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
 import {
@@ -220,6 +219,7 @@ export class JobQueue {
     const names = checkedTopics(topics)
     checkedCount('count', count, returnedJobsMax)
     const timeoutMs = checkedDuration('timeout', options.timeout, 0)
+    currentHandler.getStore()?.awaits()
     const jobs = await this.#core.reserve(names, count, { timeoutMs, signal: options.signal })
     for (const job of jobs) this.#core.held.take(job)
     return jobs
@@ -420,6 +420,7 @@ export class JobQueue {
    */
   async stats (topic: string): Promise<JobCounts> {
     checkedTopic(topic)
+    currentHandler.getStore()?.awaits()
     return await this.#core.call(async () => {
       await this.#core.storage.sweep([topic])
       return (await this.#core.storage.counts(topic)).get(topic) ?? noJobs
@@ -456,7 +457,7 @@ export class JobQueue {
   async waitFor (id: number, options: WaitForOptions = {}): Promise<JobStatus> {
     this.#core.checkAccepting()
     currentHandler.getStore()?.awaits(id)
-    if (this.#core.mustStart) await unlessAborted(options.signal, async () => await this.start())
+    if (this.#core.mustStart) await this.start()
     return await this.#core.waiters.wait(id, options)
   }
 

@@ -124,10 +124,10 @@ export class QueueCore {
   }
 
   async reserve (topics: readonly string[], count: number, options: WaitOptions): Promise<Job[]> {
-    if (this.mustStart) await unlessAborted(options.signal, async () => await this.start())
     if (this.draining.aborted) throw new RingMQError('CLOSED', 'the queue was stopped')
     this.#checkOpen()
-    return await this.workers.wait(topics, count, options)
+    if (this.mustStart) await this.start()
+    return this.draining.aborted ? [] : await this.workers.wait(topics, count, options)
   }
 
   /** @throws RingMQError  NOT_RESERVED */
@@ -181,7 +181,7 @@ export class QueueCore {
   }
 
   #lost (job: Job): RingMQError {
-    this.held.drop(job)
+    this.held.lapse(job)
     return new RingMQError(
       'NOT_RESERVED',
       `job ${job.id} is no longer reserved: it was cancelled or finished already, or its TTR of ${job.ttrMs} ms expired`

@@ -121,8 +121,8 @@ export class Reservation implements StatusWatcher {
   }
 
   /** Touches report an outage, and notice a cancellation if polls cannot. */
-  onError ({ canRetry }: RingMQError): void {
-    if (!canRetry) this.#queue.cancellations?.remove(this)
+  onError ({ code }: RingMQError): void {
+    if (code === 'NOT_SUPPORTED') this.#queue.cancellations?.remove(this)
   }
 
   /**

@@ -1,4 +1,4 @@
-/** Polls the statuses of many jobs together, so that a thousand watchers cost the storage about as much as one. */
+/** Polls the statuses of many jobs together, so that the storage can read them with a few requests. */
 import { systemClock } from '../base/clock.ts'
 import type { RingMQError } from '../client/errors/error.ts'
 import type { JobStorage } from './storage.ts'
@@ -14,7 +14,6 @@ export interface StatusWatcher {
 export const pollMs = 200
 /** Slow polls pause longer, up to this time, so that they leave most of the storage's time to its other users. */
 const pauseMsMax = 800
-const readJobsMax = 1000
 
 export class StatusPolls {
   readonly #storage: JobStorage
@@ -65,24 +64,16 @@ export class StatusPolls {
     await undefined
     const watchers = [...this.#due]
     this.#due.clear()
-    const reads: Array<Promise<void>> = []
-    for (let at = 0; at < watchers.length; at += readJobsMax) {
-      reads.push(this.#read(watchers.slice(at, at + readJobsMax)))
-    }
-    await Promise.all(reads)
+    await Promise.all(watchers.map(watcher => this.#read(watcher)))
     this.#reading = this.#due.size > 0 ? this.#readDue() : undefined
   }
 
-  async #read (watchers: readonly StatusWatcher[]): Promise<void> {
-    const storage = this.#storage
+  async #read (watcher: StatusWatcher): Promise<void> {
     try {
-      const jobs = watchers.map(({ id, topic }) => ({ id, topic }))
-      const statuses = await (storage.statuses?.(jobs) ?? Promise.all(jobs.map(({ id }) => storage.status!(id))))
-      for (const [index, watcher] of watchers.entries()) {
-        if (this.#watchers.has(watcher)) watcher.onStatus(statuses[index]!)
-      }
+      const status = await this.#storage.status!(watcher.id, undefined, watcher.topic)
+      if (this.#watchers.has(watcher)) watcher.onStatus(status)
     } catch (error) {
-      for (const watcher of watchers) if (this.#watchers.has(watcher)) watcher.onError(error as RingMQError)
+      if (this.#watchers.has(watcher)) watcher.onError(error as RingMQError)
     }
   }
 }

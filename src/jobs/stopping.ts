@@ -17,8 +17,8 @@ export interface RunningHandler {
   /** The task and the queue, whose stops wait for this handler. */
   readonly owners: readonly object[]
   readonly job: Job
-  /** Notes that the handler asks what has become of a job, and so may be waiting for it. */
-  readonly awaits: (id: number) => void
+  /** Notes that the handler asks about this job or about any jobs, and so may be waiting for them. */
+  readonly awaits: (id?: number) => void
   isRunning: boolean
 }
 

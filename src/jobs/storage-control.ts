@@ -38,7 +38,8 @@ export interface SearchPage {
  *   the put. If that reservation is released or expires, its job is cancelled in favour of the blocked one. A job loses
  *   its debounce id when it is buried or finishes.
  * - A job with `keepFailedMs` is cancelled, as by `cancel`, once it has been buried for that long. A sweep of its topic
- *   does that. A kick ends the period, and the next burial starts a new one.
+ *   does that at once, and sweeps of other topics do it eventually. A kick ends the period, and the next burial starts
+ *   a new one.
  * - If a storage repeats a request by itself, the call still takes effect once and returns the first result, even if
  *   its jobs have ended meanwhile. A repeated put may be cancelled at once, in favour of a newer one with its debounce
  *   id.

@@ -49,18 +49,14 @@ export interface StoredStatus {
  */
 export interface ResultStorage {
   /**
-   * Returns the status of a job.
+   * Returns the status of a job. A poll makes thousands of calls in one turn, which should share their requests.
    *
    * @param waiting  if the storage can wait, the call waits while the job is `pending`, until this signal is aborted.
    *   It then returns `pending`, which it may also do earlier. Other storages ignore the signal, and the queue polls
    *   them.
+   * @param topic  the job's topic if the queue knows it, which may save a search
    */
-  status(id: number, waiting?: AbortSignal): Promise<StoredStatus>
-  /**
-   * Returns the statuses of up to 1,000 jobs in their order, with far fewer requests than `status` would make. If a
-   * storage has this method, the queue polls with it. It gives a job's topic if it knows that.
-   */
-  statuses?(jobs: ReadonlyArray<{ readonly id: number, readonly topic?: string | undefined }>): Promise<StoredStatus[]>
+  status(id: number, waiting?: AbortSignal, topic?: string): Promise<StoredStatus>
 }
 
 /**

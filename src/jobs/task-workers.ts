@@ -169,7 +169,7 @@ export class TaskWorkers {
       results: task => children.results(task) as Promise<never>,
       children: () => children.statuses() as Promise<never>
     }
-    const awaits = (id: number): void => {
+    const awaits = (id?: number): void => {
       if (id !== job.id) isolation.leave(worker)
     }
     const handler = { owners: [this, this.#core], job, awaits, isRunning: true }

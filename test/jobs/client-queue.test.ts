@@ -1,10 +1,12 @@
 /** The queue of `client.jobs()` shares its client's connections and its life. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { RingMQ } from '../../src/client/index.ts'
-import { Task } from '../../src/jobs/index.ts'
+import { BrokerStorage, Task } from '../../src/jobs/index.ts'
 import { openBroker } from '../broker/kit.ts'
+import { freePort } from '../ports.ts'
 import { until } from '../until.ts'
 
 t.test('the queue of a client', async t => {
@@ -71,9 +73,22 @@ t.test('the queue of a client', async t => {
     t.hasStrict(await observer.jobs().peek(id), { attempts: 0 })
   })
 
-  await t.test('stores a put that was made just before the close', async t => {
+  await t.test('stores a put that was made just before the close, however long its modules take to load', async t => {
+    const { open } = BrokerStorage.prototype
+    t.capture(BrokerStorage.prototype, 'open', async function (this: BrokerStorage) {
+      await nextTurn()
+      await open.call(this)
+    })
     const client = new RingMQ({ brokers })
     const [id] = await Promise.all([client.jobs().put('d', ''), client.close()])
     t.hasStrict(await observer.jobs().peek(id), { topic: 'd' })
   })
+})
+
+t.test('if the broker is down from the start, a wait goes on until the client closes', async t => {
+  const client = new RingMQ({ brokers: `127.0.0.1:${await freePort()}`, timeoutMs: 100 })
+  const waiting = t.rejects(client.jobs().waitFor(1), { code: 'CLOSED' })
+  await t.rejects(client.jobs().put('a', ''), { code: 'UNAVAILABLE' })
+  const [job] = await Promise.all([client.jobs().reserve('a'), client.close(), waiting])
+  t.equal(job, undefined)
 })

@@ -9,7 +9,8 @@ await t.test('control of jobs', async t => {
   for (const { name, skip, open } of await storageKinds(t)) {
     await t.test(name, { skip: skip ?? false }, async t => {
       const place = await open(t)
-      await using worker = await new JobQueue({ storage: place.storage(60_000) }).start()
+      const storage = place.storage(60_000)
+      await using worker = await new JobQueue({ storage }).start()
       await using web = name === 'memory' ? worker : await new JobQueue({ storage: place.storage(60_000) }).start()
       const errors: unknown[] = []
       const onError = (error: unknown): number => errors.push(error)
@@ -56,6 +57,12 @@ await t.test('control of jobs', async t => {
       await until(async () => (await web.stats('own')).ready === 2)
       own.start()
       t.strictSame(await Promise.all(waits), [{ state: 'done' }, { state: 'unknown' }], 'a handler completes by id')
+      new Task<void>(worker, { topic: 'other', onError, handler: (_, { job }) => web.delete(job.id) }).start()
+      const id = await web.put('other', '', { keep: '1h' })
+      t.strictSame(await web.waitFor(id), { state: 'done' }, 'also through another queue')
+
+      storage.status = async () => ({ state: 'done', error: 'changed' })
+      t.match(await worker.waitFor(id, { onProgress: () => {} }), { error: 'changed' }, 'a subclass sees every poll')
       t.strictSame([parents, runs, errors, await web.allStats()], [0, [], [], new Map()])
     })
   }

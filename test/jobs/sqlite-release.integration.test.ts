@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { checkOut } from '../../bench/earlier-commit.ts'
 import { SQLiteStorage } from '../../src/jobs/index.ts'
+import { until } from '../until.ts'
 import { bodiesOf, bodyOf, deleted, end, kicked, take } from './features/kit.ts'
 import { newJob } from './kit.ts'
 import { VirtualClock } from './virtual-clock.ts'
@@ -31,6 +32,13 @@ t.test('they process the new kinds of jobs, and this version repairs what they l
     t.strictSame(bodiesOf([...first, ...last]), ['first', 'last'])
     await storage.cancel(last[0]!.id)
   }
+
+  await storage.put([newJob('a', { debounceId: 'd' })])
+  const [running] = await take(old, 'a')
+  const [successor] = await storage.put([newJob('a', { debounceId: 'd' })])
+  await end(old, running, deleted)
+  await until(async () => (await old.find(successor!))?.state === 'ready', 'the producer alone unblocks a successor')
+  await storage.cancel(successor!)
 
   await storage.put([newJob('a', { keepFailedMs: 1000 })])
   await end(old, (await take(old, 'a'))[0], { to: 'buried' })

@@ -1,7 +1,17 @@
 /** What tasks do with cancellations, missing results, nested jobs and stack traces, on the storage in memory. */
 import { once } from 'node:events'
 import t from 'tap'
-import { JobQueue, type JobStorage, MemoryStorage, PermanentError, Task, type TaskContext, type TaskRun } from '../../src/jobs/index.ts'
+import {
+  JobQueue,
+  type JobStorage,
+  MemoryStorage,
+  PermanentError,
+  RingMQError,
+  Task,
+  type TaskContext,
+  type TaskRun
+} from '../../src/jobs/index.ts'
+import { TurnBatch } from '../../src/jobs/turn-batch.ts'
 import { NamedTask } from '../compat/0727fdaa/task-types.ts'
 import { until } from '../until.ts'
 import { VirtualClock } from './virtual-clock.ts'
@@ -40,14 +50,60 @@ t.test('a cancellation just before the handler returns is no error', async t => 
   t.strictSame(errors, [])
 })
 
-t.test('a worker that deletes by id after its TTR completes its job', async t => {
+t.test('a worker that deletes by id after its TTR completes its job, also after its touches have failed', async t => {
   const clock = new VirtualClock()
   await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
-  const root = await queue.putFlow({ topic: 'b', body: '', children: [{ topic: 'a', body: '' }] })
-  const job = await queue.reserve('a')
+  for (const touches of [0, 2]) {
+    const root = await queue.putFlow({ topic: 'b', body: '', children: [{ topic: 'a', body: '' }] })
+    const job = (await queue.reserve('a'))!
+    clock.advance(61_000)
+    for (let left = touches; left > 0; left--) await t.rejects(queue.touch(job), { code: 'NOT_RESERVED' })
+    await queue.delete(job.id)
+    t.match(await queue.peek(root), { state: 'ready' })
+  }
+})
+
+t.test('a handler learns of its cancellation after a poll has failed', async t => {
+  const storage = new MemoryStorage()
+  await using queue = await new JobQueue({ storage }).start()
+  const id = await queue.put('a', '', { ttr: '1h' })
+  storage.status = async () => {
+    storage.status = MemoryStorage.prototype.status
+    await storage.cancel(id)
+    throw new RingMQError('STORAGE_FAILED', 'a fault that passes')
+  }
+  const { promise, resolve } = Promise.withResolvers()
+  new Task(queue, { topic: 'a', handler: (_, { signal }) => once(signal, 'abort').then(() => resolve(signal.reason)) })
+    .start()
+  t.match(await promise, { code: 'CANCELLED' })
+})
+
+t.test('a buried job in memory expires without a timer, which would keep a script running', async t => {
+  const clock = new VirtualClock()
+  const storage = new MemoryStorage({ clock })
+  await using queue = await new JobQueue({ storage }).start()
+  const id = await queue.put('a', '', { keep, keepFailed: '1d' })
+  await queue.bury((await queue.reserve('a'))!)
+  t.equal(await storage.sweep(['a']), Infinity)
+  clock.advance(86_400_000)
+  t.strictSame(await queue.status(id), { state: 'cancelled' })
+})
+
+t.test('after a crash, a handler can reserve the reply of a nested job', async t => {
+  const clock = new VirtualClock()
+  const storage = new MemoryStorage({ clock })
+  await using queue = await new JobQueue({ storage }).start()
+  const inner = new Task<void>(queue, { topic: 'inner', handler: () => queue.put('replies', '') })
+  const handler = async (): Promise<void> => {
+    await inner.put()
+    await queue.delete((await queue.reserve('replies', { timeout: '10s' }))!)
+  }
+  const outer = new Task<void>(queue, { topic: 'outer', retries: 0, handler })
+  const id = await outer.put(undefined, { keep })
+  await storage.claim(['outer'], 1, 'a process that dies')
   clock.advance(61_000)
-  await queue.delete(job!.id)
-  t.match(await queue.peek(root), { state: 'ready' })
+  for (const task of [inner, outer]) task.start()
+  t.strictSame(await outer.waitFor(id), { state: 'done' })
 })
 
 t.test('deleting by id cancels a job that is being buried, or is on its way to a handler', async t => {
@@ -150,10 +206,12 @@ t.test('a job keeps the frames of its error and its cause, however long the mess
 t.test('thousands of waits share their polls', async t => {
   const storage: JobStorage = new MemoryStorage()
   const reads: number[] = []
-  storage.statuses = async jobs => {
-    reads.push(jobs.length)
-    return await Promise.all(jobs.map(({ id }) => storage.status!(id)))
-  }
+  const status = storage.status!.bind(storage)
+  const batch = new TurnBatch(async (ids: number[]) => {
+    reads.push(ids.length)
+    return await Promise.all(ids.map(id => status(id)))
+  })
+  storage.status = id => batch.add(id)
   await using queue = await new JobQueue({ storage }).start()
   const ids = await queue.putBatch(Array(3000).fill({ topic: 'a', body: '', keep }))
   const waits = Promise.all(ids.map(id => queue.waitFor(id)))

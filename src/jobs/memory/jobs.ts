@@ -4,6 +4,7 @@ import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import { stacksBytesMax } from '../bounds.ts'
 import {
   admitResult,
+  cancel,
   childCounts,
   type Counter,
   debounce,
@@ -60,6 +61,8 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   /** The finished jobs that are not pinned, by expiry and by age. */
   readonly #expiring = new Heap<Row>()
   readonly #byAge = new Heap<HeapItem>()
+  /** The buried jobs with `keepFailedMs`, by expiry. */
+  readonly #failures = new Heap<HeapItem>()
   readonly #finished = { count: 0, bytes: 0 }
   readonly #clock: Clock
   #bytes = 0
@@ -87,7 +90,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
   }
 
   hasCapacity (bytes: number): boolean {
-    if (this.#bytes + bytes > this.bytesMax) this.removeExpired()
+    if (this.#failures.count > 0 || this.#bytes + bytes > this.bytesMax) this.removeExpired()
     return this.#bytes + bytes <= this.bytesMax
   }
 
@@ -171,6 +174,7 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     topic.remove(row)
     this.#rows.delete(row.id)
     if (row.extras !== undefined) this.#setStack(row.extras)
+    if (row.extras?.expiry !== undefined) this.#failures.remove(row.extras.expiry)
     this.#bytes -= bytesOfRow(row)
     freeUniqueId(row)
     if (--topic.rowCount === 0) this.topics.delete(topic.name)
@@ -180,12 +184,19 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
     this.#countFinished(-1, -row.body.length)
   }
 
-  /** @returns whether more results have expired than one call removes */
+  /**
+   * Cancels the buried jobs and removes the results that have expired. No timer waits for either, because it would keep
+   * a finished script running.
+   *
+   * @returns whether more have expired than one call removes
+   */
   removeExpired (): boolean {
     for (let left = sweepJobsMax; left > 0; left--) {
-      const { first } = this.#expiring
-      if (first === undefined || !this.#hasExpired(first)) return false
-      this.delete(first)
+      const failure = this.#failures.first
+      const result = this.#expiring.first
+      if (failure !== undefined && failure.rank <= this.#clock.monotonicMs()) cancel(this, this.node(failure.id))
+      else if (result !== undefined && this.#hasExpired(result)) this.delete(result)
+      else return false
     }
     return true
   }
@@ -323,7 +334,9 @@ export class MemoryJobs implements JobNodes<MemoryNode> {
 
   #followState ({ id, state }: Row, extras: Extras): void {
     const expires = state === 'buried' && extras.keepFailedMs > 0
+    if (extras.expiry !== undefined) this.#failures.remove(extras.expiry)
     extras.expiry = expires ? { id, rank: this.#clock.monotonicMs() + extras.keepFailedMs, place: 0 } : undefined
+    if (extras.expiry !== undefined) this.#failures.add(extras.expiry)
     if (state !== 'buried' && !isFinished(state)) return
     this.#bytes -= bytesOfKey(extras.debounceId) + (state === 'buried' ? 0 : extras.trace.length)
     extras.debounceId = ''

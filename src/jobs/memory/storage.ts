@@ -140,9 +140,6 @@ export class MemoryStorage implements JobStorage {
       const { delayed, reserved } = topic.heaps
       for (; left > 0 && (delayed.first?.rank ?? Infinity) <= now; left--) this.#jobs.release(delayed.first!, due)
       for (; left > 0 && (reserved.first?.rank ?? Infinity) <= now; left--) this.#expire(reserved.first!)
-      for (; left > 0 && (topic.expiries.first?.rank ?? Infinity) <= now; left--) {
-        cancel(this.#jobs, this.#jobs.node(topic.expiries.first!.id))
-      }
     }
     // An expired reservation may have unblocked a job of a topic that was swept before.
     for (const name of names) {
@@ -153,6 +150,7 @@ export class MemoryStorage implements JobStorage {
   }
 
   async find (id: number): Promise<SeenJob | undefined> {
+    this.#jobs.removeExpired()
     const row = this.#jobs.row(id)
     return row === undefined || isFinished(row.state) ? undefined : this.#seen(row, row.state)
   }
@@ -169,6 +167,7 @@ export class MemoryStorage implements JobStorage {
   }
 
   async status (id: number): Promise<StoredStatus> {
+    this.#jobs.removeExpired()
     return statusOf(this.#jobs, this.#jobs.node(id))
   }
 
@@ -191,6 +190,7 @@ export class MemoryStorage implements JobStorage {
   }
 
   async findId (topic: string, uniqueId: string): Promise<number | undefined> {
+    this.#jobs.removeExpired()
     return this.#jobs.holderOf({ topic, uniqueId })
   }
 
@@ -310,7 +310,7 @@ export class MemoryStorage implements JobStorage {
 
   #waitMs (topic: MemoryTopic, now: number): number {
     const { delayed, reserved, ready } = topic.heaps
-    const waitMs = Math.min(...[delayed, reserved, topic.expiries].map(({ first }) => first?.rank ?? Infinity)) - now
+    const waitMs = Math.min(delayed.first?.rank ?? Infinity, reserved.first?.rank ?? Infinity) - now
     const limited = this.#limited.get(topic.name)
     const mayThrottle = limited !== undefined && (ready.count > 0 || topic.hasLanes)
     return mayThrottle ? Math.min(waitMs, nextTokenMs(limited, now)) : waitMs

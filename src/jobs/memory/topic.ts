@@ -78,8 +78,6 @@ export class MemoryTopic {
   readonly byDebounceId = new Map<string, Row[]>()
   /** The blocked jobs that have a buried descendant. */
   readonly failed = new Set<Row>()
-  /** The expiries of the buried jobs. */
-  readonly expiries = new Heap<HeapItem>()
   /** The number of jobs, including finished ones. */
   rowCount = 0
   #blocked = 0
@@ -151,9 +149,8 @@ export class MemoryTopic {
     keys.order.add(lane)
   }
 
-  #place (row: Row, { key, buriedDescendants, debounceId, expiry }: Extras, change: 1 | -1): void {
+  #place (row: Row, { key, buriedDescendants, debounceId }: Extras, change: 1 | -1): void {
     if (debounceId !== '') this.#placeDebounced(row, debounceId, change)
-    if (expiry !== undefined) this.expiries[change === 1 ? 'add' : 'remove'](expiry)
     switch (row.state) {
       case 'done':
       case 'failed':

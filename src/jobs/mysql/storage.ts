@@ -220,10 +220,6 @@ export class MySQLStorage implements JobStorage {
     return await this.#rounds.run('status', async () => await this.#statuses.of(id))
   }
 
-  async statuses (jobs: ReadonlyArray<{ readonly id: number }>): Promise<StoredStatus[]> {
-    return await this.#rounds.run('read', async () => await this.#statuses.ofAll(jobs.map(({ id }) => id)))
-  }
-
   async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
     return (await this.addFlow(jobs, onChildFailure)).id
   }

@@ -162,7 +162,7 @@ export class MySQLSweeps {
 
   /**
    * Checks the next rows of any topic for what older versions leave: debounce ids without jobs, and buried jobs whose
-   * period of `keepFailed` has not begun.
+   * period of `keepFailed` has not begun. It also cancels the expired jobs of topics that have no worker any more.
    *
    * @returns whether it has repaired anything
    */
@@ -171,7 +171,8 @@ export class MySQLSweeps {
     const { jobs, isUpgraded } = this.#tables
     const lacksExpiry = "state = 'buried' AND sort_key = 0 AND keep_failed_ms > 0"
     const rows = await this.#database.rows(
-      `SELECT id, ${lacksExpiry} AS lacks FROM ${jobs} WHERE id > ? ORDER BY id LIMIT ${sweepJobsMax}`,
+      `SELECT id, topic, ${lacksExpiry} AS lacks, ${isFailureExpired} AS expired
+      FROM ${jobs} WHERE id > ? ORDER BY id LIMIT ${sweepJobsMax}`,
       [this.#tidiedId]
     )
     this.#tidiedId = idsOf(rows)[sweepJobsMax - 1] ?? 0
@@ -183,6 +184,8 @@ export class MySQLSweeps {
         [ids]
       )
     }
-    return (isUpgraded && await this.#parts.debounces.tidy()) || ids.length > 0
+    const unswept = rows.filter(({ expired }) => Number(expired) === 1).map(({ topic }) => topic as Buffer)
+    if (unswept.length > 0) await this.#cancelFailures(unswept)
+    return (isUpgraded && await this.#parts.debounces.tidy()) || ids.length + unswept.length > 0
   }
 }

@@ -26,6 +26,7 @@ import { removing, script } from './lua.ts'
 
 /** How many entries of a key one script checks. As Redis does for expired keys, it takes a random sample. */
 const sampleSize = 50
+const expiredFailuresMax = 100
 
 /** The functions that cancel and debounce jobs. They need `removing` and `finishing`. */
 export const controlling = `
@@ -69,6 +70,16 @@ end
 local function isExpiring (job)
   return job and job.state == 'buried' and job.wait > 0
 end
+
+-- Each buried job that expires may cancel a whole flow, so one call takes few of them. Returns whether it took any.
+local function cancelExpired ()
+  local ids = redis.call('ZRANGEBYSCORE', own.expiring, '-inf', now, 'LIMIT', 0, ${expiredFailuresMax})
+  for _, id in ipairs(ids) do
+    local job = load(keys, id)
+    if isExpiring(job) then cancel(own, id, job) else redis.call('ZREM', own.expiring, id) end
+  end
+  return #ids > 0
+end
 `
 
 /** Takes the set of paused topics as its key, and a topic. Returns 0 if there are too many. */
@@ -109,6 +120,7 @@ return redis.call('EXISTS', own.successors)
    */
   tidy: changing(`
 local _, hasMore = trim(${resultsMax}, tonumber(ARGV[1]))
+hasMore = cancelExpired() or hasMore
 if redis.call('EXISTS', keys.jobs) == 0 then
   redis.call('UNLINK', own.debounced, own.successors, own.expiring, own.stacks, own.stackBytes)
   return { 0, 0, 0, 0, 0 }

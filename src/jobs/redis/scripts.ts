@@ -196,11 +196,8 @@ local function finishes ()
       move(keys, id, job, 'ready')
       if job.debounce then settle(own, job.debounce) end
     end,
-    removeExpired = function (count)
-      for _, id in ipairs(redis.call('ZRANGEBYSCORE', own.expiring, '-inf', now, 'LIMIT', 0, count)) do
-        local job = load(keys, id)
-        if isExpiring(job) then cancel(own, id, job) else redis.call('ZREM', own.expiring, id) end
-      end
+    removeExpired = function ()
+      cancelExpired()
       settleSome(own.successors)
       trim(math.huge, math.huge)
     end
@@ -224,8 +221,7 @@ for _, key in ipairs(timed) do
   end
 end
 local hasMore = redis.call('EXISTS', base .. 'finished', base .. 'due', base .. 'expiring', base .. 'successors') > 0
--- Each buried job that expires may cancel a whole flow, so a sweep takes few of them.
-if hasMore then finishes().removeExpired(${sweepJobsMax / 10}) end
+if hasMore then finishes().removeExpired() end
 for _, key in ipairs(timed) do awaitFirst(key) end
 if not hasMore then return next end
 awaitFirst(base .. 'expiring')

@@ -37,6 +37,7 @@ import {
   type StoredJob
 } from '../storage.ts'
 import { SuccessorWatch } from '../successor-watch.ts'
+import { TurnBatch } from '../turn-batch.ts'
 
 /** Options of `new RedisStorage()`. */
 export interface RedisStorageOptions {
@@ -74,6 +75,7 @@ export class RedisStorage implements JobStorage {
   readonly #options: RedisConnectionOptions
   readonly #prefix: string
   readonly #successors = new SuccessorWatch(async topic => await this.#topics.run('settleSuccessors', topic, []) === 1)
+  readonly #statuses = new TurnBatch((jobs: PolledJob[]) => this.#results.statuses(jobs))
   #connection: RedisConnection | undefined
   // `open` creates these.
   #topics!: RedisTopics
@@ -231,12 +233,8 @@ export class RedisStorage implements JobStorage {
     return new Map(found.flat())
   }
 
-  async status (id: number): Promise<StoredStatus> {
-    return (await this.statuses([{ id }]))[0]!
-  }
-
-  async statuses (jobs: readonly PolledJob[]): Promise<StoredStatus[]> {
-    return await this.#results.statuses(jobs)
+  async status (id: number, _waiting?: AbortSignal, topic?: string): Promise<StoredStatus> {
+    return await this.#statuses.add({ id, topic })
   }
 
   async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {

@@ -52,6 +52,12 @@ export class SQLiteControl {
     }
   }
 
+  get hasSuccessors (): boolean {
+    const sql =
+      "SELECT 1 FROM {jobs} INDEXED BY ringmq_jobs_debounced WHERE state = 'blocked' AND debounce_id IS NOT NULL"
+    return this.#file.get(sql) !== undefined
+  }
+
   /** Cancels the jobs that have been buried for their `keepFailedMs`. @returns the time until the next one is due */
   expireBuried (): number {
     const { nowMs } = this.#jobs

@@ -37,6 +37,7 @@ import type {
   StoredLimits,
   StoredStatus
 } from '../storage-features.ts'
+import { SuccessorWatch } from '../successor-watch.ts'
 
 /** Options of `new SQLiteStorage()`. */
 export interface SQLiteStorageOptions {
@@ -73,6 +74,11 @@ export class SQLiteStorage implements JobStorage {
   readonly #nodes: SQLiteNodes
   readonly #control: SQLiteControl
   readonly #schedules: LocalSchedules
+  /** One repair covers all topics. */
+  readonly #successors = new SuccessorWatch(() => this.#transact(() => {
+    this.#control.unblockSuccessors()
+    return this.#control.hasSuccessors
+  }))
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: SQLiteStorageOptions) {
@@ -110,6 +116,7 @@ export class SQLiteStorage implements JobStorage {
       this.#checkCapacity()
       for (const job of jobs) this.#file.checkNames(job.topic, job.key, job.debounceId)
       return jobs.map(job => {
+        if (job.debounceId !== undefined) this.#successors.add('')
         const known = this.#nodes.holderOf(job)
         return { id: known ?? this.#nodes.insert(job), isNew: known === undefined }
       })

@@ -151,6 +151,16 @@ export function control (check: Check): void {
     await reaches(storage, first!.id, 'unknown')
   })
 
+  check('a buried job expires although its topic has no worker any more', async (t, storage, subject) => {
+    const [id] = await storage.put([newJob('a', { keepFailedMs: hourMs })])
+    await end(storage, (await take(storage, 'a'))[0], { to: 'buried' })
+    await subject.advance(2 * hourMs)
+    const other = await subject.connect()
+    await other.sweep(['b'])
+    await reaches(storage, id!, 'unknown')
+    t.strictSame(await storage.counts(), new Map())
+  })
+
   check('a pause holds for all connections, also from before the first job', async (t, storage, subject) => {
     await storage.setPaused('a', true)
     await subject.advance(hourMs)
