@@ -92,6 +92,7 @@ const topics: Readonly<Record<string, Topic>> = {
       'JobQueue',
       'JobQueueOptions',
       'Task',
+      'TaskOptions',
       'PermanentError',
       'MemoryStorage',
       'SQLiteStorage',

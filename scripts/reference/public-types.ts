@@ -127,8 +127,13 @@ export class PublicTypes {
   #plainType (name: string, symbol: TypeSymbol): PublicType {
     const nodes = this.#nodes(symbol)
     const members = this.#members(symbol)
+    const doc = this.#doc(symbol)
+    // The tag marks a computed type whose comment says more than its declaration would.
+    if (doc.tags.some(([tag]) => tag === 'opaque')) {
+      return this.#described(name, { ...doc, tags: [] }, { places: nodes })
+    }
     const declaration = members.length > 0 ? undefined : nodes.map(node => this.#declaration(symbol, node)).join('\n\n')
-    return this.#described(name, this.#doc(symbol), { members, declaration, places: nodes })
+    return this.#described(name, doc, { members, declaration, places: nodes })
   }
 
   /** @param places  the nodes in whose scope the mentioned names are resolved */

@@ -420,7 +420,6 @@ export class JobQueue {
    */
   async stats (topic: string): Promise<JobCounts> {
     checkedTopic(topic)
-    currentHandler.getStore()?.awaits()
     return await this.#core.call(async () => {
       await this.#core.storage.sweep([topic])
       return (await this.#core.storage.counts(topic)).get(topic) ?? noJobs

@@ -17,7 +17,7 @@ export interface RunningHandler {
   /** The task and the queue, whose stops wait for this handler. */
   readonly owners: readonly object[]
   readonly job: Job
-  /** Notes that the handler asks about this job or about any jobs, and so may be waiting for them. */
+  /** Notes that the handler asks about a job or reserves one, and so may be waiting for another handler. */
   readonly awaits: (id?: number) => void
   isRunning: boolean
 }
