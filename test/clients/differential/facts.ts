@@ -37,11 +37,13 @@ export function differencesOf (kafka: readonly Fact[], ringmq: readonly Fact[]):
 }
 
 export async function leaderFacts (topic: Topic): Promise<Fact[]> {
-  const facts = await epochFacts(topic)
+  const facts: Fact[] = []
   for (const isolation of isolations) {
     facts.push(...await offsetFacts(topic, isolation), ...await fetchFacts(topic, topic.requests.leader, isolation))
   }
-  return facts
+  // The end of the current epoch becomes a position only for later fetches. It is the end of the log, where no consumer
+  // can stand while the last entry of a move is uncommitted.
+  return [...facts, ...await epochFacts(topic)]
 }
 
 /**
