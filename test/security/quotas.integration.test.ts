@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import t, { type Test } from 'tap'
 import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { RingMQ } from '../../src/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import type { QuotaEntity, QuotaValues } from '../../src/security/quota.ts'
 import { temporaryFolder } from '../broker/kit.ts'
@@ -177,6 +178,32 @@ t.test('a new connection does not escape a deep debt, and a removed quota releas
     t.equal(second.inFlight, 1)
   })
   t.equal((await held).bytes, batch.length)
+})
+
+t.test('looking at waiting messages, jobs and schedules counts as consuming', async t => {
+  const sdk = new RingMQ({ brokers: `127.0.0.1:${listener('root').port}` })
+  t.teardown(async () => await sdk.close())
+  await sdk.delayedProducer().produceDelayedAfter({ topic: 'waiting', value }, '1h', { ownId: 'later' })
+  await sdk.jobs().put('looked-at', value)
+  await sdk.jobs().setSchedule('rare', { topic: 'looked-at', body: value }, { every: '3650d' })
+  await limit(t, { user: 'app', 'client-id': null }, { consumer_byte_rate: 1 })
+  const topics = [{ name: 'waiting', partitions: [{ index: 0, messages: [{ ownId: 'later' }] }] }]
+  const search = { text: 'x', inAnyState: true, cursor: '' }
+  for (
+    const [api, plain, withContent] of [
+      [apis.delayedQuery, { topics }, { withContent: true }],
+      [apis.jobFind, { tube: 'looked-at' }, { withBody: true, search }],
+      [apis.scheduleControl, { name: 'rare', action: 'pause' }, { action: 'show' }]
+    ] as const
+  ) {
+    const isThrottled = async (request: object): Promise<boolean> => {
+      const client = await RawClient.connect(`127.0.0.1:${listener('app').port}`)
+      t.teardown(() => client.close())
+      client.clientId = api.name
+      return (await client.call(api, 0, request as never)).throttleTimeMs > 0
+    }
+    t.same([await isThrottled({ ...plain, ...withContent }), await isThrottled(plain)], [true, false], api.name)
+  }
 })
 
 t.test('request_percentage throttles any request', async t => {

@@ -37,10 +37,11 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
 ): boolean {
   const throttle = exchange.session.throttle!
   const isProducing = producing.has(exchange.api)
-  if (isProducing && throttle.holdIfExhausted('producer_byte_rate') && !throttle.admits()) {
+  const quota = isProducing ? 'producer_byte_rate' : asksForContent(exchange.api, request) && 'consumer_byte_rate'
+  if (quota && throttle.holdIfExhausted(quota) && !throttle.admits()) {
     // The client has timed out by now, which a paused socket does not show. Each of its retries would leave another
     // request that holds memory, and that is later stored and charged after the client has given up.
-    if (throttle.isHeldTooLong) exchange.session.end('the client is far over its producer_byte_rate')
+    if (throttle.isHeldTooLong) exchange.session.end(`the client is far over its ${quota}`)
     return false
   }
   if (exchange.api === apis.fetch && throttle.holdIfExhausted('consumer_byte_rate')) {
@@ -59,17 +60,41 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
   return true
 }
 
-/** Called before a response is encoded. A fetch is charged here, because its size is not known earlier. */
+/** Called before a response is encoded. What it returns is charged here, because its size is not known earlier. */
 export function throttleResponse (throttle: Throttle, exchange: Throttled): void {
-  if (exchange.api === apis.fetch && throttle.valueOf('consumer_byte_rate') !== undefined) {
-    let bytes = 0
-    for (const { partitions } of (exchange.response as FetchResponse).topics) {
-      for (const { records } of partitions) bytes += records?.length ?? 0
-    }
+  if (throttle.valueOf('consumer_byte_rate') !== undefined) {
+    const bytes = consumedBytes(exchange)
     // A consumer that has reached the end must not wait for the debt of others.
     if (bytes > 0) throttle.charge('consumer_byte_rate', bytes)
   }
   const throttleTimeMs = throttle.remainingMs
   // Handlers may share a response among exchanges, so it is copied.
   if (throttleTimeMs > 0) exchange.response = { ...exchange.response as object, throttleTimeMs }
+}
+
+/** Whether a request reads stored bodies, which it could do again and again, as a fetch can. */
+function asksForContent (api: AnyApi, request: unknown): boolean {
+  if (api === apis.delayedQuery) return (request as RequestOf<typeof apis.delayedQuery>).withContent
+  if (api === apis.jobFind) return (request as RequestOf<typeof apis.jobFind>).withBody
+  return api === apis.scheduleControl && (request as RequestOf<typeof apis.scheduleControl>).action === 'show'
+}
+
+function consumedBytes ({ api, response }: Throttled): number {
+  let bytes = 0
+  if (api === apis.fetch) {
+    for (const { partitions } of (response as FetchResponse).topics) {
+      for (const { records } of partitions) bytes += records?.length ?? 0
+    }
+  } else if (api === apis.delayedQuery) {
+    for (const { partitions } of (response as ResponseOf<typeof apis.delayedQuery>).topics) {
+      for (const { content } of partitions.flatMap(({ messages = [] }) => messages)) bytes += content?.length ?? 0
+    }
+  } else if (api === apis.jobFind) {
+    for (const { body } of (response as ResponseOf<typeof apis.jobFind>).jobs ?? []) bytes += body.length
+  } else if (api === apis.scheduleControl) {
+    const { template } = response as ResponseOf<typeof apis.scheduleControl>
+    bytes = template?.value?.length ?? 0
+    for (const { body } of template?.descendants ?? []) bytes += body.length
+  }
+  return bytes
 }
