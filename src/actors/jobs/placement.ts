@@ -199,7 +199,7 @@ export class Placement {
     flows().move(from, to)
     results.move(from, to)
     flowCancels.expiring.move(from, to)
-    receipts.expiring.move(from, to)
+    receipts.move(from, to)
   }
 
   /** Called when the store uses fewer row numbers than before. */
@@ -209,6 +209,6 @@ export class Placement {
     tubes().resize()
     results.shrink()
     flowCancels.expiring.shrink(rows().end)
-    receipts.expiring.shrink(rows().end)
+    receipts.shrink(rows().end)
   }
 }

@@ -29,6 +29,8 @@ const sweepMs = 1000
 const removalsPerTurn = 8192
 const noBody = new Uint8Array(0)
 
+const clamp = (value: number, min: number, max: number): number => Math.min(max, Math.max(min, value))
+
 /** The receipt of a request whose response is `job-done`. */
 export const wasDone = { isDone: true } as const
 
@@ -36,14 +38,19 @@ export interface ReceiptsOptions extends JobParts, Pick<ResultsHost, 'isDiskFull
 
 export class Receipts {
   /** By monotonic time, so that setting the date removes no receipt. */
-  expiring = new DueRows()
+  #expiring = new DueRows()
+  /**
+   * By the monotonic time of their writing, plus {@link keepMsMax} to keep it positive. The oldest make way for new
+   * ones. If those went that expire first, a client with a long timeout would leave the others no receipts.
+   */
+  #byAge = new DueRows()
   readonly #options: ReceiptsOptions
   /** Each sender's newest put of a debounce id, by the text of its mark. `id` is that of the mark's row. */
   readonly #newestOfSender = new Map<string, { readonly id: number, readonly sequence: number }>()
   /** The newest put of a debounce id under this leader, with the monotonic time at which its call began. */
   readonly #newest = new Map<string, { readonly id: number, readonly sender: string, readonly calledAt: number }>()
   #nextId = firstId
-  /** The monotonic time at which the newest receipt was written that had to be removed early. */
+  /** The monotonic time up to which receipts may have been removed early, by this leader or an earlier one. */
   #forgottenAt = -Infinity
 
   constructor (options: ReceiptsOptions) {
@@ -52,7 +59,7 @@ export class Receipts {
 
   /** The time until {@link processDue} has work to do. */
   get waitMs (): number {
-    const { count, nextDue } = this.expiring
+    const { count, nextDue } = this.#expiring
     if (count === 0) return Infinity
     return count > this.#options.jobLimits.receiptsMax
       ? 0
@@ -124,34 +131,47 @@ export class Receipts {
   }
 
   place (row: number): void {
-    if (this.expiring.has(row)) return
+    if (this.#expiring.has(row)) return
     const rows = this.#options.rows()
     const [id, mark, sequence] = [rows.id(row), rows.optional.text(row, 'mark'), rows.jobs!.token(row)]
     this.#nextId = Math.max(this.#nextId, id + 1)
+    const [now, leftMs] = [this.#options.now(), rows.due(row) - this.#options.dateMs()]
     // The clock of the leader that wrote the row may differ from this one.
-    this.expiring.set(
-      row,
-      this.#options.now() + Math.min(keepMsMax, Math.max(lateMsMax, rows.due(row) - this.#options.dateMs()))
-    )
+    this.#expiring.set(row, now + clamp(leftMs, lateMsMax, keepMsMax))
+    this.#byAge.set(row, now + clamp(keepMsMax + leftMs - rows.jobs!.ttrMs(row), 1, keepMsMax))
+    if (this.#byAge.count === this.#options.jobLimits.receiptsMax) this.#forgetOldest()
     if (mark !== '' && sequence > (this.#newestOfSender.get(mark)?.sequence ?? 0)) {
       this.#newestOfSender.set(mark, { id, sequence })
     }
   }
 
   processDue (): void {
-    const { rows, now } = this.#options
     for (let left = removalsPerTurn; left > 0 && this.waitMs <= 0; left--) {
-      const { first, nextDue } = this.expiring
-      const writtenAt = Math.min(now(), nextDue - rows().jobs!.ttrMs(first))
-      if (nextDue > now()) this.#forgottenAt = Math.max(this.#forgottenAt, writtenAt)
-      this.#remove(first)
+      this.#remove(this.#expiring.nextDue <= this.#options.now() ? this.#expiring.first : this.#forgetOldest())
     }
   }
 
+  move (from: number, to: number): void {
+    this.#expiring.move(from, to)
+    this.#byAge.move(from, to)
+  }
+
+  shrink (end: number): void {
+    this.#expiring.shrink(end)
+    this.#byAge.shrink(end)
+  }
+
   stop (): void {
-    this.expiring = new DueRows()
+    this.#expiring = new DueRows()
+    this.#byAge = new DueRows()
     this.#newestOfSender.clear()
     this.#newest.clear()
+  }
+
+  /** Stops relying on receipts up to the oldest one, and returns its row. */
+  #forgetOldest (): number {
+    this.#forgottenAt = Math.max(this.#forgottenAt, this.#byAge.nextDue - keepMsMax)
+    return this.#byAge.first
   }
 
   #put ({ sequence, timeoutMs }: RetryToken, columns: Partial<JobColumns>, body: Uint8Array): number {
@@ -176,7 +196,8 @@ export class Receipts {
 
   #remove (row: number): void {
     const { busy, rows, entries } = this.#options
-    this.expiring.delete(row)
+    this.#expiring.delete(row)
+    this.#byAge.delete(row)
     if (busy.has(row)) return busy.wait(row, () => this.#remove(row))
     const [id, mark] = [rows().id(row), rows().optional.text(row, 'mark')]
     const key = mark.slice(mark.indexOf(' ') + 1)

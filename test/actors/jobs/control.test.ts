@@ -138,6 +138,29 @@ t.test('receipts, debounce ids, pauses, traces and stack traces are bounded', as
   }
 })
 
+t.test('the receipts of a client with a long timeout do not displace newer ones', async t => {
+  const jobs = await open(t, { receiptsMax: 2 })
+  for (const sequence of [1, 2]) await put(jobs, 'x', {}, { ...token(sequence, 'patient'), timeoutMs: hourMs })
+  await jobs.cluster.run(5000)
+  const id = await put(jobs, 'x', {}, token(1))
+  await jobs.cluster.run(100)
+  t.same(
+    [await put(jobs, 'x', {}, token(1, 'shop', 500)), await put(jobs, 'x', {}, token(2, 'shop', 500))],
+    [id, id + 1]
+  )
+})
+
+t.test('a new leader refuses a retry whose receipt its predecessor may have removed', async t => {
+  const jobs = await open(t, { receiptsMax: 2 })
+  const startMs = jobs.cluster.scheduler.clock.wallMs()
+  for (const sequence of [1, 2, 3]) await put(jobs, 'x', {}, token(sequence))
+  await jobs.cluster.run(100)
+  await jobs.failOver()
+  const retry = token(1, 'shop', jobs.cluster.scheduler.clock.wallMs() - startMs + 10)
+  t.match(await jobs.call(putOf('x', {}, retry)), { errorCode: ErrorCode.REQUEST_TIMED_OUT })
+  t.equal(await put(jobs, 'x', {}, token(4, 'shop', 10)), 4)
+})
+
 t.test('a cancellation ends the reservations that it reaches, also those in flight', async t => {
   const jobs = await open(t)
   const { root, a, c } = await putTree(jobs, tree)
