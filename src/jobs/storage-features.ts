@@ -185,8 +185,8 @@ export interface SeenSchedule {
  *   are one atomic change, so each tick runs once, however many processes sweep.
  * - The job of a tick has the `uniqueId` `NAME@TICK`. If that is taken, the tick only advances the schedule.
  *   The job is returned with `schedule`, unlike one that a program has put with such a `uniqueId`.
- * - With `overlap: 'skip'`, a tick that falls due while the last run is `pending` is dropped. The ticks that are due
- *   together after an outage wait for each other instead, and their lateness is judged when the first of them runs.
+ * - With `overlap: 'skip'`, a tick that falls due while the last run is `pending` is dropped. The ticks of an outage
+ *   wait for that run and for each other instead, and their lateness is judged when the outage ends.
  * - A name belongs to its topic. The same name in another topic is another schedule.
  * - While the storage is full, ticks wait, and count as missed once they are later than the window.
  */

@@ -77,6 +77,20 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
     t.same((await take(storages[0]!, topics, 9)).map(job => job.topic).sort(), listed.sort())
   })
 
+  t.test('a tick waits for the last run if sweeps have failed', async t => {
+    const subject = await start(t)
+    const storage = await connect(t)
+    await storage.setSchedule({ ...reportOn('a'), timing: { ...timing, overlap: 'skip' } })
+    await subject.advance(2 * hourMs)
+    await storage.sweep(['a'])
+    await subject.advance(24 * hourMs)
+    const { restore } = t.capture(RedisTopics.prototype, 'runAt', async () => await Promise.reject(new Error('down')))
+    await t.rejects(storage.sweep(['a']))
+    restore()
+    await end(storage, (await take(storage, 'a'))[0], { to: 'deleted' })
+    t.equal((await take(storage, 'a')).length, 1)
+  })
+
   t.test('a record that a crash has left in the former topic does not tick', async t => {
     const subject = await start(t)
     const storage = await connect(t)

@@ -92,6 +92,20 @@ t.test('a full disk, and the deliveries that it holds up', async t => {
   t.match(await run('alerts list --past'), /DeliveriesLate.*resolved[^]*no alert is firing/)
 })
 
+t.test('ticks that the broker has missed while it was down, behind a run that no worker takes', async t => {
+  const dataDir = await temporaryFolder(t)
+  const first = await open(t, { dataDir })
+  const queue = first.sdk.jobs()
+  await queue.setSchedule('sweep', { topic: 'cleanup', body: '' }, { every: '1s', window: '1s', missed: 'skip' })
+  await queue.triggerSchedule('sweep')
+  await first.broker.close()
+  const missedAtMs = Date.now() + 2000
+  await until(() => Date.now() > missedAtMs)
+  const { receiver, metrics } = await open(t, { dataDir })
+  t.match(await receiver.sees('firing', 'ScheduleTicksMissed'), { annotations: { summary: /have missed [1-9]/ } })
+  await shows(metrics, /^ringmq_schedule_missed_ticks\S* [1-9]/m)
+})
+
 t.test('jobs that wait, and buried jobs, with a silence', async t => {
   const { receiver, run, sdk } = await open(t, { alertsJobWaitMs: 500 })
   const admin = sdk.admin()

@@ -2,7 +2,8 @@
  * The rules by which a schedule changes, for brokers and for the job library's storages. Each function returns the new
  * state, which the caller stores atomically with the run.
  *
- * With `overlap: 'skip'`, the ticks that are due when an outage ends are a *backlog*, and run one after the other:
+ * With `overlap: 'skip'`, the ticks that are due when an outage ends are a *backlog*. They run one after the other,
+ * and after the last run if that has outlasted the outage:
  *
  * ```
  *                        backlogMs                       freshMs
@@ -38,26 +39,43 @@ export interface Plan {
 }
 
 export const noBacklog = { backlogMs: 0, freshMs: 0 } as const
-/** A schedule that no process has looked at for this long after a tick has had another outage. */
-const outageMsMin = 5000
+/** A tick that is less late than this has only met a slow sweep or commit. */
+export const outageMsMin = 3000
 
-/**
- * Plans the next step. Returns undefined if nothing is due, or if the next tick waits its turn.
- * @param isRunning  whether the last run is pending. A buried or failed one is not, or it would stop the schedule.
- */
-export function planStep (table: Timetable, before: Progression, nowMs: number, isRunning: boolean): Plan | undefined {
-  const { position, freshMs } = before
+/** What the caller knows beside the schedule's state. */
+export interface Situation {
+  readonly nowMs: number
+  /** Whether the last run is pending. A buried or failed one is not, or it would stop the schedule. */
+  readonly isRunning: boolean
+  /** Since when the caller has been able to tick, without a restart, a failure or a full storage. */
+  readonly ableFromMs: number
+}
+
+/** Plans the next step. Returns undefined if nothing is due, or if the next tick waits its turn. */
+export function planStep (table: Timetable, before: Progression, situation: Situation): Plan | undefined {
+  const [{ position, freshMs }, { nowMs, isRunning }] = [before, situation]
   if (before.isPaused || !isDue(position, nowMs)) return undefined
   const takesTurns = table.timing.overlap === 'skip' && !isAhead(position, nowMs)
   const overlaps = takesTurns && isRunning
   const tickAfterNow = (): number => table.after(nowMs, position.utcOffsetMs).dueMs
-  if (overlaps && position.dueMs <= before.backlogMs) {
+  const hasBacklog = takesTurns && position.dueMs <= before.backlogMs
+  const endsOutage = (overlaps || hasBacklog) &&
+    fellInOutage(table, hasBacklog ? { ...position, dueMs: freshMs } : position, situation)
+  if (overlaps && endsOutage) {
+    // The late ticks are dropped now, so that they are reported even if the run never ends.
+    const { tickMs, next, droppedTicks } = table.step(position, nowMs)
+    const rest = dropUntil(table, before, (tickMs ?? next.dueMs) - 1)
+    return {
+      tickMs: undefined,
+      missedTicks: droppedTicks,
+      next: { ...rest, backlogMs: nowMs, freshMs: tickAfterNow() }
+    }
+  }
+  if (overlaps && hasBacklog) {
     if (nowMs < freshMs) return undefined
     return { tickMs: undefined, missedTicks: 0, next: { ...before, freshMs: tickAfterNow() } }
   }
-  const backlogMs = takesTurns && position.dueMs <= before.backlogMs && nowMs < freshMs + outageMsMin
-    ? before.backlogMs
-    : 0
+  const backlogMs = hasBacklog && !endsOutage ? before.backlogMs : 0
   const step = table.step(position, Math.min(backlogMs || nowMs, nowMs))
   const droppedTicks = before.droppedTicks + step.droppedTicks + Number(overlaps && step.tickMs !== undefined)
   let next = { ...before, position: step.next, droppedTicks }
@@ -68,6 +86,13 @@ export function planStep (table: Timetable, before: Progression, nowMs: number, 
   }
   return { tickMs: overlaps ? undefined : step.tickMs, missedTicks: step.droppedTicks, next }
 }
+
+/**
+ * A frozen process cannot tell its outage from a jump of the clock, such as a test makes to reach the next tick. Either
+ * counts as an outage only if it has passed several ticks.
+ */
+const fellInOutage = (table: Timetable, tick: Position, { nowMs, ableFromMs }: Situation): boolean =>
+  tick.dueMs <= ableFromMs || (tick.dueMs + outageMsMin <= nowMs && table.next(tick).dueMs <= nowMs)
 
 /**
  * Plans a run outside the timing. Its time is that of no tick and no other run, so that it takes no idempotency key
@@ -113,7 +138,8 @@ export function afterSet (
     ...before,
     position: { dueMs, utcOffsetMs: table.utcOffsetAt(dueMs, position), sinceMs: position.sinceMs },
     droppedTicks: before.droppedTicks + count - 1,
-    ...before.position.dueMs <= before.backlogMs ? { backlogMs: nowMs, freshMs: position.dueMs } : noBacklog
+    backlogMs: nowMs,
+    freshMs: position.dueMs
   }
 }
 

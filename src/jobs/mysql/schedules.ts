@@ -20,7 +20,7 @@ import {
   withJobs,
   withPause
 } from '../schedules/schedule.ts'
-import { fullRetryMs, runOf, sweepStepsMax, Ticking } from '../schedules/ticking.ts'
+import { runOf, sweepStepsMax, Ticking } from '../schedules/ticking.ts'
 import type { StoredSchedule } from '../storage-control.ts'
 import type { NewSchedule, SeenSchedule } from '../storage-features.ts'
 import type { Row, Session, Value } from './connection.ts'
@@ -50,7 +50,7 @@ export class MySQLSchedules {
   readonly #tables: MySQLTables
   readonly #puts: MySQLPuts
   readonly #flows: MySQLFlows
-  readonly #ticking = new Ticking()
+  readonly ticking = new Ticking()
 
   constructor (database: MySQLDatabase, tables: MySQLTables, puts: MySQLPuts, flows: MySQLFlows) {
     this.#database = database
@@ -141,7 +141,7 @@ export class MySQLSchedules {
     // A locking read that has to sort would lock all schedules that are due.
     const due = await this.#database.rows(
       `SELECT name FROM ${schedules} WHERE topic IN (?) AND (${isDueBy('due')} OR ${isDueBy('since')})
-      ORDER BY due_ms MOD ${shiftMs}, name LIMIT ${sweepStepsMax} OFFSET ${this.#ticking.offset(scope)}`,
+      ORDER BY due_ms MOD ${shiftMs}, name LIMIT ${sweepStepsMax} OFFSET ${this.ticking.offset(scope)}`,
       [topics]
     )
     try {
@@ -149,11 +149,10 @@ export class MySQLSchedules {
       const steps = ids.length === 0
         ? 0
         : await this.#database.transact(async session => await this.#step(session, ids))
-      const pauseMs = this.#ticking.turnPage(scope, ids.map((_, index) => index < steps))
+      const pauseMs = this.ticking.turnPage(scope, ids.map((_, index) => index < steps))
       return pauseMs === Infinity ? 0 : pauseMs
     } catch (error) {
-      if ((error as RingMQError).code !== 'QUEUE_FULL') throw error
-      return fullRetryMs
+      return this.ticking.failed(error)
     }
   }
 
@@ -165,7 +164,7 @@ export class MySQLSchedules {
     let steps = 0
     for (const schedule of due) {
       const { id, name, topic, nowMs } = schedule
-      const plan = this.#ticking.plan(schedule, nowMs, isRunning(schedule))
+      const plan = this.ticking.plan(schedule, nowMs, isRunning(schedule))
       if (plan === undefined) continue
       steps++
       const [holder] = id === name ? [] : await session.rows(`SELECT topic ${from}`, [Buffer.from(name)])

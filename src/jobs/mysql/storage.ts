@@ -202,6 +202,7 @@ export class MySQLStorage implements JobStorage {
     if (topics.length === 0) return Infinity
     const names = topics.map(topic => Buffer.from(topic))
     return await this.#rounds.run('alone', async () => await this.#sweeps.sweep(names))
+      .catch(error => this.#schedules.ticking.failed(error))
   }
 
   async find (id: number): Promise<SeenJob | undefined> {

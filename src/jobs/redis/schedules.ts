@@ -24,7 +24,7 @@ import {
   withJobs,
   withPause
 } from '../schedules/schedule.ts'
-import { fullRetryMs, runOf, Ticking } from '../schedules/ticking.ts'
+import { runOf, Ticking } from '../schedules/ticking.ts'
 import type { StoredSchedule } from '../storage-control.ts'
 import type { NewSchedule, SeenSchedule } from '../storage-features.ts'
 import { keyIsTaken } from './schedule-scripts.ts'
@@ -59,7 +59,7 @@ export class RedisSchedules {
   readonly #topics: RedisTopics
   /** The base of the directory's keys. */
   readonly #directory: string
-  readonly #ticking = new Ticking()
+  readonly ticking = new Ticking()
 
   constructor (topics: RedisTopics) {
     this.#topics = topics
@@ -136,27 +136,26 @@ export class RedisSchedules {
 
   /** Takes a step of the topic's schedules that are due. @returns the pause before the next sweep */
   async tick (topic: string): Promise<number> {
-    const { schedules } = await this.#read(topic, 'due', this.#ticking.offset(topic))
+    const { schedules } = await this.#read(topic, 'due', this.ticking.offset(topic))
     try {
       const changes = await Promise.all(schedules.map(async schedule => await this.#step(schedule)))
-      const pauseMs = this.#ticking.turnPage(topic, changes)
+      const pauseMs = this.ticking.turnPage(topic, changes)
       // If another program has taken the steps, the next sweep finds the topic's other deadlines.
       return pauseMs === Infinity ? 0 : pauseMs
     } catch (error) {
-      if ((error as RingMQError).code !== 'QUEUE_FULL') throw error
-      return fullRetryMs
+      return this.ticking.failed(error)
     }
   }
 
   /** Returns false if the schedule waits. */
   async #step (due: Read): Promise<boolean> {
     const { id, name, topic, text } = due
-    if (this.#ticking.plan(due, due.nowMs, due.isRunning) === undefined) return false
+    if (this.ticking.plan(due, due.nowMs, due.isRunning) === undefined) return false
     const [[home, homeOfName], { schedules: [found] }] = await Promise.all([
       this.#entries('topics', [id, name]),
       this.#read(topic, 'body', id)
     ])
-    const plan = found && this.#ticking.plan(found, found.nowMs, found.isRunning)
+    const plan = found && this.ticking.plan(found, found.nowMs, found.isRunning)
     // The record stays, because an older program that moves the schedule may not have read its position yet.
     if (home !== topic) await this.#topics.run('endSchedule', topic, [id, text])
     else if (id !== name && homeOfName === topic) await this.#remove(due)

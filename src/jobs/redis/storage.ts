@@ -203,7 +203,7 @@ export class RedisStorage implements JobStorage {
       const waitMs = await this.#topics.run('sweep', topic, []) as number
       if (waitMs === Swept.schedulesAreDue) return await this.#schedules.tick(topic)
       return waitMs === Swept.nothingWaits ? Infinity : waitMs
-    }))
+    })).catch(error => [this.#schedules.ticking.failed(error)])
     this.#results.maybeVisit()
     return Math.min(Infinity, ...waits)
   }

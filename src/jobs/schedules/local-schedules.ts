@@ -2,7 +2,6 @@
 import type { ScheduledJobs } from '../../base/domain/scheduled-jobs.ts'
 import { afterRun, planTrigger } from '../../base/timing/progression.ts'
 import { schedulesMax } from '../../base/timing/timing.ts'
-import type { RingMQError } from '../../client/errors/error.ts'
 import { isFinished, type JobNode } from '../flow-rules.ts'
 import type { StoredSchedule } from '../storage-control.ts'
 import type { NewFlowJob, NewSchedule, SeenSchedule } from '../storage-features.ts'
@@ -20,7 +19,7 @@ import {
   withJobs,
   withPause
 } from './schedule.ts'
-import { fullRetryMs, runOf, sweepStepsMax, Ticking } from './ticking.ts'
+import { runOf, sweepStepsMax, Ticking } from './ticking.ts'
 
 export interface ScheduleStore {
   /** The time of the wall clock. */
@@ -122,8 +121,7 @@ export class LocalSchedules {
       }
       return 0
     } catch (error) {
-      if ((error as RingMQError).code !== 'QUEUE_FULL') throw error
-      return fullRetryMs
+      return this.#ticking.failed(error)
     }
   }
 

@@ -1,7 +1,8 @@
 /** What the sweeps of the library's own storages share: their pace, their warnings, and the jobs of a run. */
 import type { ScheduledJobs } from '../../base/domain/scheduled-jobs.ts'
-import { clockProblem, missedProblem, type Plan, planStep } from '../../base/timing/progression.ts'
+import { clockProblem, missedProblem, outageMsMin, type Plan, planStep } from '../../base/timing/progression.ts'
 import { runKey } from '../../base/timing/timing.ts'
+import type { RingMQError } from '../../client/errors/error.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import type { NewFlowJob } from '../storage-features.ts'
 import { jobsOf, type Schedule, type Template } from './schedule.ts'
@@ -9,7 +10,7 @@ import { jobsOf, type Schedule, type Template } from './schedule.ts'
 /** Limits the steps of one sweep, because a cron expression takes a fraction of a millisecond for each. */
 export const sweepStepsMax = 32
 /** How long ticks wait while the storage is full. */
-export const fullRetryMs = 1000
+const fullRetryMs = 1000
 /** How often a tick that waits its turn looks whether the last run has ended. */
 const turnPollMs = 100
 /** The pause between two pages of schedules that all wait. */
@@ -23,6 +24,18 @@ export class Ticking {
   readonly #offsets = new Map<string, number>()
   readonly #warned = new Set<string>()
   #warnedFromMs = 0
+  /** By the storage's clock, which is known only when a tick is due. */
+  #ableFromMs = Infinity
+
+  /**
+   * Notes that a sweep has failed, so that late ticks count as those of an outage. Returns the pause before the next
+   * sweep if the storage is full, and throws any other error.
+   */
+  failed (error: unknown): number {
+    this.#ableFromMs = Infinity
+    if ((error as RingMQError).code !== 'QUEUE_FULL') throw error
+    return fullRetryMs
+  }
 
   /** Returns how many due schedules the next page leaves out. @param scope  names the topics of the sweep */
   offset (scope: string): number {
@@ -51,7 +64,8 @@ export class Ticking {
     }
     const problem = clockProblem(schedule.position, nowMs)
     if (problem !== undefined) this.#warn(schedule, 'clock', problem, nowMs)
-    const plan = planStep(table, schedule, nowMs, isRunning)
+    const ableFromMs = this.#ableFromMs = Math.min(this.#ableFromMs, nowMs - outageMsMin)
+    const plan = planStep(table, schedule, { nowMs, isRunning, ableFromMs })
     if (plan?.missedTicks) this.#warn(schedule, `missed ${schedule.topic}`, missedProblem(plan.missedTicks), nowMs)
     return plan
   }

@@ -140,6 +140,24 @@ t.test('a new leader goes on with the backlog, and a clock that is set back is l
   await jobs.done()
 })
 
+t.test('a tick waits for the last run if it found no leader, but not if the clock has only jumped', async t => {
+  const jobs = await setUpJobs()
+  const [{ nextTicks }] = (await jobs.call(set('sweep', { every: '1d' }, 'a'))).schedules
+  const jumpTo = (ms: number): number => jobs.cluster.aheadMs = ms - jobs.cluster.scheduler.clock.wallMs()
+  for (const { atMs } of nextTicks.slice(0, 2)) {
+    jumpTo(atMs + 3_600_000)
+    await jobs.cluster.run(6000)
+  }
+  jumpTo(nextTicks[2].atMs - 1)
+  await jobs.restart()
+  await jobs.cluster.run(6000)
+  t.match((await jobs.call(list)).schedules, [{ lastTick: nextTicks[0], droppedTicks: 1 }])
+  await jobs.finish(1, 0, 'deleted')
+  await jobs.cluster.run(200)
+  t.match((await jobs.call(list)).schedules, [{ lastTick: nextTicks[2], droppedTicks: 1 }])
+  await jobs.done()
+})
+
 t.test('a cluster with older brokers refuses what those could not replay', async t => {
   const jobs = await setUpJobs({ featureLevel: 13 })
   const request = set('sweep', { every: '3650d' }, 'a') as { template: object }

@@ -29,7 +29,7 @@ class Subject {
 
   /** Takes all steps that are possible. A new run stays pending. */
   sweep (minutes: number, isRunning = false): void {
-    const plan = planStep(this.table, this.state, at(minutes), isRunning)
+    const plan = planStep(this.table, this.state, { nowMs: at(minutes), isRunning, ableFromMs: startMs })
     if (plan === undefined) return
     const { tickMs } = plan
     this.state = afterRun(plan, tickMs && this.ran.push((tickMs - startMs) / 60_000))
@@ -41,7 +41,10 @@ t.test('runs that outlast the window and the interval work off the backlog, and 
   for (const [missed, ran] of [['once', [8, 9, 10]], ['skip', [9, 10]]] as const) {
     const subject = new Subject({ every: '1m', window: '2m', missed })
     subject.sweep(10.5)
-    for (const run of ran.keys()) for (const isRunning of [true, false]) subject.sweep(15.5 + 5 * run, isRunning)
+    for (const run of ran.keys()) {
+      for (const minute of [11, 12, 13, 14, 15]) subject.sweep(minute + 5 * run, true)
+      subject.sweep(15.5 + 5 * run)
+    }
     t.same([subject.ran, subject.state.droppedTicks], [ran, 10 + 4 * ran.length])
   }
 })
@@ -52,12 +55,24 @@ t.test('the newest tick runs after a second outage during the backlog of the fir
   t.same([subject.ran, subject.state.droppedTicks], [[9, 59, 60], 57])
 })
 
+t.test('the ticks of an outage wait for a run that has outlasted it, and the late ones are dropped at once', async t => {
+  for (const [missed, ran] of [['once', [1, 59, 60]], ['skip', [1, 60]]] as const) {
+    const subject = new Subject({ cron: '* * * * *', missed })
+    subject.sweep(1)
+    for (const minutes of [30.5, 31, 60.5, 61]) subject.sweep(minutes, true)
+    t.same([subject.ran, subject.state.droppedTicks], [[1], 60 - ran.length])
+    for (const minutes of [61.1, 61.2, 61.3]) subject.sweep(minutes)
+    t.same([subject.ran, subject.state.droppedTicks], [ran, 61 - ran.length])
+  }
+})
+
 t.test('overdue ticks merge when the timing changes, count at a pause, and wait for a trigger', async t => {
   const changed = new Subject({ every: '1m' })
   for (const timing of [{ cron: '*/10 * * * * *' }, { every: '1h' }] as const) {
     const previous = { table: changed.table, before: changed.state }
     changed.state = afterSet(changed.table = tableOf(timing), at(3.5), previous)
   }
+  changed.sweep(3.5, true)
   changed.sweep(30)
   t.same([changed.ran, changed.state.droppedTicks, changed.state.position.dueMs], [[3], 2, at(60)])
 

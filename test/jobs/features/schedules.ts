@@ -152,6 +152,21 @@ export function schedules (check: Check): void {
     }
   )
 
+  check('the ticks of an outage wait for the run that it has interrupted', async (t, storage, subject) => {
+    await storage.setSchedule(scheduleOf('report', await hourly(subject)))
+    const [{ nextTickMs }] = await passHours(storage, subject, 1) as [SeenSchedule]
+    await subject.advance(5 * hourMs)
+    await until(async () => {
+      await storage.sweep(['a'])
+      return (await storage.findSchedule('report'))!.droppedTicks === 3
+    }, 'the late ticks are dropped')
+    for (const hours of [-1, 3, 4]) {
+      const [job] = await takeSoon(storage, 'a')
+      t.strictSame([job!.schedule!.tickMs, await take(storage, 'a')], [nextTickMs + hours * hourMs, []])
+      await end(storage, job, deleted)
+    }
+  })
+
   check('schedules that wait their turn hold up no others', async (t, storage, subject) => {
     const timing = await hourly(subject)
     await Promise.all(
@@ -220,7 +235,8 @@ export function schedules (check: Check): void {
         ...resumed,
         lastRun: { jobId: runs[2]!.id, tickMs: runs[2]!.schedule!.tickMs }
       }])
-      t.match(await passHours(storage, subject, 1), [{ droppedTicks: 1 }], 'a triggered job is the last run')
+      await subject.advance(hourMs)
+      t.strictSame(await take(storage, 'a'), [], 'a triggered job is the last run')
     }
   )
 

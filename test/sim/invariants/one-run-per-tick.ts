@@ -16,6 +16,7 @@ import { type Counted, dateOf, type PlainRow } from '../pending-view.ts'
 import type { ScheduleSet } from '../workflow-observations.ts'
 
 const aheadMsMax = 3 * 3_600_000
+const outageMsMin = 3000
 const countedTicksMax = 1000
 /** Without faults, a leader appends a step within this time of deciding on it. */
 const slackMs = 1500
@@ -142,8 +143,10 @@ export class OneRunPerTick implements Invariant {
     if (ticks.length < countedTicksMax && dropped !== ticks.length - runs.length) {
       return `passes ${ticks.length} ticks, runs ${runs.length} and counts ${dropped} as dropped`
     }
+    const keepsMerged = after.due <= (after.optional.backlogMs ?? 0) - timing.windowMs
+    const owesMerged = timing.missed === 'once' && runs.length === 0 && !keepsMerged
     const isOwed = (tickMs: number): boolean =>
-      dateMs - tickMs < timing.windowMs || (timing.missed === 'once' && runs.length === 0 && tickMs === ticks.at(-1))
+      dateMs - tickMs < timing.windowMs || (owesMerged && tickMs === ticks.at(-1))
     const { backlogMs = 0, freshMs = 0 } = timing.overlap === 'skip' ? row.optional : {}
     const mayOverlap = (tickMs: number): boolean =>
       row.due <= backlogMs ? tickMs > backlogMs && tickMs < freshMs : this.#mayOverlap(history, move)
@@ -156,9 +159,11 @@ export class OneRunPerTick implements Invariant {
     return undefined
   }
 
-  /** Whether the leader may have found the last run unfinished. */
+  /** Whether the leader may have found the last run unfinished, without an outage before. */
   #mayOverlap ({ lastJob }: History, { row, step }: Move): boolean {
     if (timingOf(row).overlap !== 'skip' || lastJob === undefined) return false
+    const isLate = dateOf(step.entry) - row.due > periodOf(timingOf(row)) + outageMsMin + slackMs
+    if (isLate && this.#promises.soundFromMs() + slackMs < step.appendedMs) return false
     return lastJob.isActive || step.appendedMs < Math.max(lastJob.inactiveMs, this.#promises.soundFromMs()) + slackMs
   }
 

@@ -52,6 +52,8 @@ export class Ticks {
   readonly #awaitingTurn = new Set<Schedule>()
   #reading: Round | undefined
   #isPaused = false
+  /** The date at which this leader has begun, or was last unable to write a due tick. */
+  #ableFromMs = Infinity
 
   constructor (parts: ScheduleParts, table: ScheduleTable) {
     this.#parts = parts
@@ -64,11 +66,15 @@ export class Ticks {
     const { replica, share, space, runs } = this.#parts
     this.#window.advance()
     this.isBehind = false
+    this.#ableFromMs = Math.min(this.#ableFromMs, dateMs)
     if (this.#awaitingTurn.size > 0) this.#checkTurns()
     while (this.#reading === undefined) {
       const waitMs = (this.#table.first?.rank ?? Infinity) - dateMs
       if (waitMs > 0) return waitMs
-      if (!replica.canAppend || space.isShort || !runs.hasCapacity || this.#checkPaused()) return retryMs
+      if (!replica.canAppend || space.isShort || !runs.hasCapacity || this.#checkPaused()) {
+        this.#ableFromMs = dateMs
+        return retryMs
+      }
       this.isBehind = share.isSpent || !this.#window.isOpen
       if (this.isBehind) return share.isSpent ? 0 : windowMs
       this.#read(this.#pick(dateMs), out)
@@ -142,7 +148,8 @@ export class Ticks {
         continue
       }
       const [timetable, before] = [schedule.timetable!, table.progressionOf(schedule)]
-      const plan = planStep(timetable, before, dateMs, runs.isRunning(row))
+      const situation = { nowMs: dateMs, isRunning: runs.isRunning(row), ableFromMs: this.#ableFromMs }
+      const plan = planStep(timetable, before, situation)
       if (plan === undefined) {
         table.release(schedule, Math.max(dateMs + 1, Math.min(dateMs + retryMs, before.freshMs)))
         this.#awaitingTurn.add(schedule)
