@@ -7,7 +7,7 @@
 export type Json<T> = OnceKnown<T, Parsed<T>>
 
 /** While `T` is a type parameter, the compiler cannot decide the condition, and takes the index signature. */
-type OnceKnown<T, Then> = ({ known: Then } & Record<string, T>)[[T] extends [infer _] ? 'known' : string]
+type OnceKnown<T, Then> = ({ known: Then } & Record<string, T>)[[T] extends [unknown] ? 'known' : string]
 
 type Method = (...args: never[]) => unknown
 
