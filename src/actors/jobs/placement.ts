@@ -143,10 +143,15 @@ export class Placement {
 
   /** Places a job again whose row is unchanged, because a job that it depends on has changed. */
   refresh (row: number): void {
-    const { rows, busy, results } = this.#options
-    if (rows().state(row) === RowState.done) results.place(row)
-    else if (busy.has(row)) this.setAside(row)
-    else this.place(row, this.#out)
+    const { rows, busy, results, tubes, dateMs } = this.#options
+    if (rows().state(row) === RowState.done) return results.place(row)
+    if (busy.has(row)) {
+      // The counts must not show a job as blocked by children that they show as finished.
+      if (rows().state(row) === RowState.job && tubes().isHeldBack(row)) tubes().put(row, dateMs())
+      this.setAside(row)
+    } else {
+      this.place(row, this.#out)
+    }
   }
 
   /** Takes a job with a log entry in flight out of its tube's heap, so that it is not picked until that is applied. */

@@ -382,6 +382,12 @@ export class Tubes<Waiter> {
     return status === StatusInTube.delayed || status === StatusInTube.buried
   }
 
+  /** Whether the job counts as blocked or failed. */
+  isHeldBack (row: number): boolean {
+    const status = this.#statuses[row]! % picked
+    return status === StatusInTube.blocked || status === StatusInTube.failed
+  }
+
   /** Recomputes the tube's next due time. */
   time (tube: Tube<Waiter>): void {
     const { first } = tube.delayed

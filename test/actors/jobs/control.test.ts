@@ -178,6 +178,25 @@ t.test('a cancellation ends the reservations that it reaches, also those in flig
   t.same([await statuses(jobs, root), await cancel(jobs, root)], [['cancelled'], 'finished'])
 })
 
+t.test('a parent no longer counts as blocked once its child is done, also while a cancellation holds it', async t => {
+  const jobs = await open(t)
+  const { root } = await putTree(jobs, { name: 'root', children: leaves('a') })
+  const held = await take(jobs, 'a')
+  await jobs.holdCommits()
+  const completion = jobs.send(finishOf(held))
+  const cancellation = jobs.send({ kind: 'cancel-job', id: root })
+  await jobs.cluster.run(10)
+  const end = jobs.leader.log.logEndOffset
+  jobs.cluster.links.lose = message => message.kind === 'append-entries' && message.endOffset > end
+  await jobs.cluster.until(() => completion() !== undefined, 'the completion')
+  t.match(countsOf(jobs), { ready: 1, blocked: 0 })
+  const claim = jobs.send(jobs.claimRequest({ tubes: ['root'], waitMs: 0 }))
+  jobs.cluster.links.lose = () => false
+  await jobs.cluster.until(() => cancellation() !== undefined && claim() !== undefined, 'responses')
+  t.same([cancellation().found, claim().jobs], ['cancelled', []])
+  t.match(countsOf(jobs), { ready: 0, reserved: 0, blocked: 0 })
+})
+
 t.test('a completion that comes first stands, and under `run` a cancellation spreads only downwards', async t => {
   const jobs = await open(t)
   const { root, middle, c } = await putTree(jobs, tree, 'run')
