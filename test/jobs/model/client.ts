@@ -96,6 +96,13 @@ export class Client {
     return seen
   }
 
+  /** Gives the last call an earlier step, in which it looks jobs up. Its own step can `recall` what it has found. */
+  lookedFirst (look: (model: Model) => unknown): void {
+    const { last } = this
+    const step: Call['step'] = model => model.remember(last.start, look(model))
+    if (last.effect !== 'none') last.after = { ...last, effect: 'certain', seen: undefined, step }
+  }
+
   /** Notes an id, so that any client may use it. */
   learn (id: number): number {
     this.program.ids.delete(id)

@@ -1,7 +1,7 @@
 /** The calls that put jobs, and those that change a job without having reserved it. */
 import type { Client } from './client.ts'
 import type { Call } from './history.ts'
-import type { Model, Plan } from './model.ts'
+import type { Plan } from './model.ts'
 import { described, uniqueIds } from './plans.ts'
 
 export async function put (client: Client, plan = client.program.plans.job(client.dice)): Promise<void> {
@@ -61,7 +61,7 @@ export async function cancelByKey (client: Client, topic = client.anyTopic()): P
     async () => await client.queue.cancel({ topic: client.real(topic), uniqueId }),
     (model, _, call) => model.cancel(model.labelled(model.recall(call.start)), true)
   )
-  lookedFirst(client, model => model.holderOf(topic, uniqueId)?.label ?? 'none')
+  client.lookedFirst(model => model.holderOf(topic, uniqueId)?.label ?? 'none')
 }
 
 /**
@@ -80,7 +80,7 @@ export async function deleteById (client: Client, id = client.anyId(), handlerTo
     if (isOwn) return model.finish(job, { to: 'done' })
     return model.cancel(job, wasRunning || job?.state === 'reserved') === true ? 'ok' : 'NOT_FOUND'
   })
-  lookedFirst(client, model => model.find(id)?.state === 'reserved' ? 'reserved' : 'other')
+  client.lookedFirst(model => model.find(id)?.state === 'reserved' ? 'reserved' : 'other')
 }
 
 export async function kick (client: Client, id = client.anyId()): Promise<void> {
@@ -90,7 +90,7 @@ export async function kick (client: Client, id = client.anyId()): Promise<void> 
     async () => await client.queue.kick(id),
     (model, _, call) => model.recall(call.start) === true ? model.makeReady(id) : 'NOT_FOUND'
   )
-  lookedFirst(client, model => ['buried', 'delayed', 'blocked'].includes(model.stateOf(model.find(id))))
+  client.lookedFirst(model => ['buried', 'delayed', 'blocked'].includes(model.stateOf(model.find(id))))
 }
 
 export async function pause (
@@ -105,10 +105,4 @@ export async function pause (
     async () => await client.queue[verb](client.real(topic)),
     model => model.setPaused(topic, isPaused)
   )
-}
-
-/** The storages have no single call for the client's last one, so the queue looks the job up before it changes it. */
-function lookedFirst ({ last }: Client, look: (model: Model) => string | boolean): void {
-  const step: Call['step'] = model => model.remember(last.start, look(model))
-  if (last.effect !== 'none') last.after = { ...last, effect: 'certain', seen: undefined, step }
 }

@@ -48,6 +48,14 @@ export class History {
     Object.assign(call, { end: this.next(), endMs: Date.now(), effect, seen })
   }
 
+  /** Returns the other calls that may have been changing something during this one. */
+  changesDuring (call: Call): Call[] {
+    return this.calls.filter(other =>
+      other !== call && !other.isRead && other.start < call.end &&
+      (other.end > call.start || other.effect === 'unknown')
+    )
+  }
+
   /** Lists the calls that began before a position. */
   lines (end = Infinity): string[] {
     return this.calls.filter(({ start }) => start < end).sort((a, b) => a.start - b.start).map(lineOf)

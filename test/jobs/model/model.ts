@@ -75,8 +75,6 @@ export interface Named {
 export interface Freedoms {
   /** "A storage may cancel in several steps." */
   readonly cancelsInSteps?: boolean
-  /** "It may pass over a job that another call has locked." The programs share their tables, so that is any job. */
-  readonly locksJobs?: boolean
   /** "If that frees too little, the job finishes with `isResultDropped`." */
   readonly dropsResults?: boolean
 }
@@ -178,15 +176,15 @@ export class Model {
     topic: string,
     count: number,
     token: string,
-    seen: readonly Named[] | undefined
+    seen: readonly Named[] | undefined,
+    mayPassOver: boolean
   ): object[] {
-    const mayPassOver = this.#freedoms.locksJobs === true
     const claimed: object[] = []
     while (claimed.length < count && !this.paused.includes(topic)) {
       const wanted = seen?.[claimed.length]
       const mayEnd = claimed.length > 0 || mayPassOver
       if (mayEnd && (seen === undefined ? this.choose([true, false])! : wanted === undefined)) break
-      const ready = this.#listed(topic, 'ready')
+      const ready = this.listed(topic, 'ready')
       if (wanted !== undefined) this.#identify(ready, wanted)
       const first = ready.filter(job => mayPassOver || !ready.some(other => goesBefore(other, job)))
       const job = first.find(({ id }) => id === wanted?.id) ?? this.choose(first)
@@ -348,19 +346,19 @@ export class Model {
     return { id: job.id, name: job.plan.name, state: this.stateOf(job), attempts: job.attempts, error: job.error }
   }
 
-  /** Returns the jobs in a state by id, or those whose name or last error contains a text. */
-  list (topic: string, state: string | undefined, text: string, seen: readonly Named[] = []): unknown[] {
-    const jobs = this.#listed(topic, state).filter(({ plan, error = '' }) => `${plan.name} ${error}`.includes(text))
+  /** Returns jobs as a list shows them, by id. */
+  list (jobs: readonly Job[], seen: readonly Named[] = [], isRequired = (_: Job) => true): unknown[] {
     for (const job of seen) this.#identify(jobs, job)
-    return jobs.sort((a, b) => a.id - b.id).map(job => this.peek(job))
+    const shown = jobs.filter(job => isRequired(job) || seen.some(({ id }) => id === job.id))
+    return shown.sort((a, b) => a.id - b.id).map(job => this.peek(job))
   }
 
   stats (topic: string): Record<string, number> {
-    const counts = countedStates.map(state => [state, this.#listed(topic, state).length] as const)
+    const counts = countedStates.map(state => [state, this.listed(topic, state).length] as const)
     return Object.fromEntries(counts.filter(([, count]) => count > 0))
   }
 
-  #listed (topic: string, state: string | undefined): Job[] {
+  listed (topic: string, state?: string): Job[] {
     return this.jobs.filter(job =>
       job.plan.topic === topic && isOpen(job) &&
       (state === undefined || (state === 'failed' ? this.#isFailed(job) : this.stateOf(job) === state))

@@ -1,7 +1,7 @@
 /** The calls that only read. */
 import type { JobState, JobStatus, SeenJob, TaskRun } from '../../../src/jobs/index.ts'
 import type { Client } from './client.ts'
-import { countedStates, type Named, type Status } from './model.ts'
+import { countedStates, type Job, type Model, type Named, type Status } from './model.ts'
 import { nameIn, uniqueIds } from './plans.ts'
 
 const statusOf = ({ state, result, isResultDropped, error }: JobStatus<unknown, unknown>): Status => ({
@@ -87,20 +87,25 @@ export const peekBatch = (
     'reads',
     `peekBatch ${topic} ${state}`,
     async () => listOf(client, await client.queue.peekBatch(client.real(topic), state, 100)),
-    (model, seen) => model.list(topic, state, '', seen)
+    (model, seen) => model.list(model.listed(topic, state), seen)
   )
 
-export const search = (
-  client: Client,
-  topic = client.anyTopic(),
-  text = client.dice.pick(['j', 'j1', 'e'])
-): Promise<unknown> =>
-  client.call(
+/** A search must return only the jobs that match from its beginning to its end. */
+export async function search (client: Client, topic = client.anyTopic()): Promise<void> {
+  const text = client.dice.pick(['j', 'j1', 'e'])
+  const matches = (model: Model): Job[] =>
+    model.listed(topic).filter(({ plan, error = '' }) => `${plan.name} ${error}`.includes(text))
+  await client.call(
     'reads',
     `search ${topic} ${text}`,
-    async () => listOf(client, await client.queue.search(client.real(topic), text.toUpperCase(), { limit: 100 })),
-    (model, seen) => model.list(topic, undefined, text, seen)
+    async () => listOf(client, await client.queue.search(client.real(topic), text.toUpperCase())),
+    (model, seen, call) => {
+      const before = model.recall(call.start) as string[] | undefined
+      return model.list(matches(model), seen, ({ label }) => before?.includes(label) !== false)
+    }
   )
+  client.lookedFirst(model => matches(model).map(({ label }) => label).sort())
+}
 
 export const findId = (
   client: Client,

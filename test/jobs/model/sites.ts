@@ -38,6 +38,8 @@ export interface Site {
   /** Makes a server full for a while. Without it, each program has a small storage and fills that itself. */
   readonly squeeze?: (dice: Dice) => Promise<void>
   readonly freedoms?: Freedoms
+  /** A claim "may pass over a job that another call has locked". This says whose calls can lock a program's jobs. */
+  readonly lockedBy?: 'any program' | 'its program'
   /** "A failed call may still have taken effect", here even after its connection has closed. */
   readonly commitsLate?: boolean
   /** Whether the storage repeats a refused call until its timeout, which is therefore short while it is full. */
@@ -114,7 +116,7 @@ const mysql: Start = async (scope, { MySQLStorage }) => {
   await database.run(`${spare} SELECT REPEAT('x', 7000) AS bytes FROM seq_1_to_1400`)
   let filling: Promise<void> | undefined
   return {
-    freedoms: { locksJobs: true },
+    lockedBy: 'any program',
     repeatsRefused: true,
     lacksReserve: true,
     storage: async access => {
@@ -165,6 +167,7 @@ const brokers: Start = async (scope, { BrokerStorage, JobQueue }, root) => {
   let clients = 0
   return {
     freedoms: { cancelsInSteps: true },
+    lockedBy: 'its program',
     repeatsClaims: true,
     repeatsRefused: true,
     commitsLate: true,

@@ -19,6 +19,9 @@ export const claimedOf = ({ id, body, attempts }: StoredJob): Named & { attempts
   attempts
 })
 
+export const mayPassOver = ({ site: { lockedBy }, history }: Program, call: Call): boolean =>
+  lockedBy === 'any program' || (lockedBy === 'its program' && history.changesDuring(call).length > 0)
+
 /** @returns a function that must be told of each job that reaches a worker, which records that claim itself */
 export function recordUnseenClaims (
   storage: JobStorage,
@@ -43,7 +46,7 @@ export function recordUnseenClaims (
     const topic = plans.topics.find(topic => plans.real(topic) === topics[0])!
     const record = (count: number, seen?: Named[]): { call: Call, token: string } => {
       const token = plans.name('t')
-      const step = (model: Model): unknown => model.claim(topic, count, token, seen)
+      const step = (model: Model): unknown => model.claim(topic, count, token, seen, mayPassOver(program, call))
       const call = history.begin({ client, text: `claim ${topic} ${count} as ${token}`, isRead: false, step }, start)
       history.end(call, 'certain', seen)
       return { call, token }
@@ -55,7 +58,7 @@ export function recordUnseenClaims (
       const step = (model: Model): void => {
         while (model.finish(model.held(token), givenBack) === 'ok');
       }
-      call.after = { ...call, effect: 'optional' }
+      call.after = { ...call, effect: mayHaveGivenUp ? 'unknown' : 'optional' }
       Object.assign(call, { text: `${call.text}, and give back`, effect: 'unknown', step })
     }
     for (const job of jobs) unseen.set(`${job.id} ${realToken}`, record(1, [claimedOf(job)]))

@@ -7,7 +7,7 @@ import { type Call, shown } from './history.ts'
 import type { Named, Outcome } from './model.ts'
 import { children, stats } from './observing.ts'
 import { delays } from './plans.ts'
-import { claimedOf } from './unseen-claims.ts'
+import { claimedOf, mayPassOver } from './unseen-claims.ts'
 
 /** A task that gets no job within this time is stopped. Either outcome is correct. */
 const idleMs = 500
@@ -28,7 +28,7 @@ export async function reserve (
       client.process.noteSeen(client.learn(job.id), job.token)
     }
     return jobs.map(claimedOf)
-  }, (model, seen) => model.claim(topic, count, token, seen))
+  }, (model, seen, call) => model.claim(topic, count, token, seen, mayPassOver(client.program, call)))
   // The failed claim has its own record.
   if (client.last.effect !== 'certain') client.last.effect = 'none'
 }
@@ -81,7 +81,7 @@ export async function runTask (client: Client, topic = client.anyTopic()): Promi
     history.begin({ client: client.name, text, isRead: false, step })
   const claim: Call = begin(
     `task ${topic} as ${token}`,
-    model => model.claim(topic, 1, token, claim.seen as Named[] | undefined)
+    model => model.claim(topic, 1, token, claim.seen as Named[] | undefined, mayPassOver(client.program, claim))
   )
   const stopping = Promise.withResolvers<void>()
   let end: Call | undefined
@@ -92,11 +92,13 @@ export async function runTask (client: Client, topic = client.anyTopic()): Promi
     count('handler')
     stopping.resolve()
     await actAsHandler(client, run, token)
+    const hasDeleted = client.last.text.startsWith('delete')
     const isDone = client.dice.chance(0.75)
     const name = plans.name(isDone ? 'r' : 'e')
     const outcome: Outcome = isDone ? { to: 'done', result: name } : { to: 'buried', error: `PermanentError: ${name}` }
     end = begin(`handler of #${run.job.id} ends ${shown(outcome)}`, model => {
-      model.finish(model.held(token), outcome)
+      // If the handler's own deletion has failed, the task repeats that.
+      model.finish(model.held(token), hasDeleted ? { to: 'done' } : outcome)
       return 'ok'
     })
     if (!isDone) throw new library.PermanentError(name)
