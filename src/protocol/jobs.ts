@@ -20,7 +20,8 @@ export const jobLevelProblem = (featureLevel: number): string | undefined =>
 /** The same for the control of jobs. */
 export function controlLevelProblem (featureLevel: number): string | undefined {
   if (featureLevel >= jobControlLevel) return undefined
-  return 'cancelling, debounce, search, expiry of failed jobs, pauses without end and rate periods above a minute ' +
+  return 'cancelling, debounce, search, expiry of failed jobs, pauses without end, rate periods above a minute, ' +
+    'scheduled flows and the control of schedules ' +
     `need feature level ${jobControlLevel}, and the cluster is at ${featureLevel}: upgrade all brokers`
 }
 

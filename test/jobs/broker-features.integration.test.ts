@@ -145,6 +145,9 @@ t.test('older brokers are sent nothing that they would ignore, and other calls g
     storage.findId('a', 'key'),
     storage.search('a', { text: 'x' }),
     storage.setPaused('a', true),
+    storage.setLimits('a', { rate: 1, perMs: 600_000 }),
+    storage.findSchedule('daily'),
+    storage.triggerSchedule('daily'),
     storage.put([newJob('a', { debounceId: 'd' })])
   ]
   await Promise.all(controls.map(call => t.rejects(call, { ...unsupported, message: /need feature level 14/ })))

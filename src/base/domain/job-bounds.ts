@@ -25,6 +25,8 @@ export const jobBounds = {
   /** The number of jobs on the longest path from a flow's root to a leaf. */
   flowDepthMax: 100,
   ratePeriodMsMax: 24 * 3_600_000,
+  /** The longest period in a cluster that cannot store the usage of a rate yet. */
+  unrecordedPeriodMsMax: 60_000,
   /** The highest concurrency, rate or burst in a tube's limits. */
   limitMax: 2 ** 31 - 1,
   /** A broker's row counts attempts in 16 bits, so a higher limit would never be reached. */

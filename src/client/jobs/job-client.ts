@@ -7,7 +7,7 @@
 import { systemClock } from '../../base/clock.ts'
 import { Operation, ResourceType, tubeResource } from '../../base/domain/acl.ts'
 import { ErrorCode, errorName } from '../../base/domain/error-code.ts'
-import { endlessPauseMs } from '../../base/domain/job-bounds.ts'
+import { endlessPauseMs, jobBounds } from '../../base/domain/job-bounds.ts'
 import { hasControlOptions, hasOptions, type JobOptions } from '../../base/domain/job-options.ts'
 import { securityLevel } from '../../base/versions.ts'
 import type { RequestOf, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
@@ -461,11 +461,12 @@ export class JobClient {
 
   /** Replaces all limits of a tube. Those that are left out or 0 no longer apply. A rate without a burst is strict. */
   async setLimits (tube: string, limits: Omit<RequestToWrite<typeof jobLimits>, 'tube' | 'retry'>): Promise<void> {
-    const { burst = 0, isStrict = burst === 0 } = limits
+    const { perMs = 0, burst = 0, isStrict = burst === 0 } = limits
     const tokens = this.#retryTokens()
     await this.#requests.send(jobLimits, isRetry => ({ ...limits, isStrict, tube, retry: tokens(isRetry) }), {
       right: 'Alter',
-      needsLevel: true
+      needsLevel: true,
+      needsControl: perMs > jobBounds.unrecordedPeriodMsMax
     })
   }
 

@@ -115,7 +115,7 @@ export class JobSchedules {
     api: A,
     right: string,
     fields: RequestToWrite<A> & { readonly tube: string },
-    needsControl = false
+    needsControl = api === scheduleControl
   ): Promise<ResponseToRead<A>> {
     const { timeoutMs, username: user } = this.#cluster
     const tokens = retryTokens(timeoutMs)

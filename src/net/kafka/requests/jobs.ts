@@ -60,8 +60,6 @@ import {
 import { undeliverableCode } from './undeliverable.ts'
 
 const tubesMax = 100_000
-/** The longest period of a rate whose usage need not survive a change of leader. */
-const unrecordedPeriodMsMax = 60_000
 
 export function handleJobPut (
   exchange: Exchange,
@@ -284,7 +282,7 @@ export function handleJobLimits (
 ): boolean {
   if (!isTubeName(tube) || !isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
   return rejectsForLevel(exchange, context) ||
-    (limits.perMs > unrecordedPeriodMsMax && rejectsControl(exchange, context)) ||
+    (limits.perMs > jobBounds.unrecordedPeriodMsMax && rejectsControl(exchange, context)) ||
     askLeader<JobDone>(
       exchange,
       context,
