@@ -264,6 +264,8 @@ t.test("another team's schedule is no obstacle and stays hidden, and a flow need
   t.match(await client.call(apis.scheduleDelete, 0, { name: 'cleanup' }), {
     schedules: [{ tube: 'ours', lastRun: -1 }]
   })
+  const shown = await client.call(apis.scheduleControl, 0, { name: 'cleanup', action: 'show' })
+  t.same([shown.errorCode, shown.schedules], [NONE, []], "another team's schedule is absent")
 })
 
 t.test('a super user needs no ACL', async t => {

@@ -184,7 +184,9 @@ export class ScheduleRequests {
     const own = named.values().filter(one =>
       this.#shows(request, one) || this.#shows(request, one, operationOf(request))
     )
-    const [first = named.values().next().value, second] = own
+    // A change is denied, but a team that only asks whether it has such a schedule must get an answer.
+    const foreign = operationOf(request) === Operation.Read ? undefined : named.values().next().value
+    const [first = foreign, second] = own
     return [first, second]
   }
 
