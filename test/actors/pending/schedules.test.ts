@@ -143,7 +143,9 @@ t.test('a new leader goes on with the backlog, and a clock that is set back is l
 t.test('a tick waits for the last run if it found no leader, but not if the clock has only jumped', async t => {
   const jobs = await setUpJobs()
   const [{ nextTicks }] = (await jobs.call(set('sweep', { every: '1d' }, 'a'))).schedules
-  const jumpTo = (ms: number): number => jobs.cluster.aheadMs = ms - jobs.cluster.scheduler.clock.wallMs()
+  const jumpTo = (ms: number): void => {
+    jobs.cluster.aheadMs = ms - jobs.cluster.scheduler.clock.wallMs()
+  }
   for (const { atMs } of nextTicks.slice(0, 2)) {
     jumpTo(atMs + 3_600_000)
     await jobs.cluster.run(6000)
