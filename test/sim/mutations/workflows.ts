@@ -248,7 +248,7 @@ export const workflows: readonly Mutation[] = [
     name: 'forget-cancellations',
     bug: 'a new leader does not continue the cancellation of a flow',
     scenario: 'cancel-and-kill',
-    seed: 1,
+    seed: 2,
     inject: () =>
       overrideWithin(Placement.prototype, 'step', () => override(Cancellations.prototype, 'placed', () => nothing))
   }
