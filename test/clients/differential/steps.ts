@@ -69,6 +69,7 @@ export class Steps {
   #policy = 'delete'
   #start = 0
   #end = 0
+  #compactedEnd = 0
 
   constructor (random: RandomSource) {
     this.#random = random
@@ -116,6 +117,8 @@ export class Steps {
         const start = entry + Number(inclusive)
         // Kafka would report the beginning of the cut batch as its last stable offset, which is below its log start.
         if (this.#inner.has(start) && this.#open.values().some(first => first < start)) return undefined
+        // In a gap that compaction has left, Kafka starts at the requested offset, and RingMQ where the gap begins.
+        if (start > this.#start && start <= this.#compactedEnd && start < this.#end) return undefined
         this.#deleteBefore(start)
         return { kind: 'delete', entry, inclusive }
       }
@@ -131,7 +134,9 @@ export class Steps {
         this.#deleteBefore(this.#end)
         return this.#policy === 'compact' ? undefined : { kind: 'expire' }
       case 'compact':
-        return this.#policy === 'delete' || this.#end - this.#start < 3 ? undefined : { kind: 'compact' }
+        if (this.#policy === 'delete' || this.#end - this.#start < 3) return undefined
+        this.#compactedEnd = this.#end
+        return { kind: 'compact' }
       case 'read':
         return { kind: 'read' }
     }
