@@ -2,12 +2,14 @@
  * Stores jobs in a cluster of brokers, where beanstalkd clients see the same jobs (docs/guides/jobs.md). The brokers
  * track delays and TTRs, and respond to a waiting worker as soon as a job is ready.
  */
+import { systemClock } from '../base/clock.ts'
 import { clusterAt, type RingMQOptions } from '../client/cluster/cluster-options.ts'
 import type { Cluster, ClusterOptions } from '../client/cluster/cluster.ts'
 import { ClosedError } from '../client/errors/connection-error.ts'
-import { RingMQError } from '../client/errors/error.ts'
+import { RingMQError, shown } from '../client/errors/error.ts'
 import type { Finished, JobClient, JobToFinish } from '../client/jobs/job-client.ts'
 import { sleep } from '../client/timers.ts'
+import { warnOnce } from '../client/warnings.ts'
 import { countsOf, seen, stored, storedChild, storedLimits, storedStatus, tubeOf } from './broker-jobs.ts'
 import { listedSchedule, scheduledJob, storedSchedule } from './schedules/broker-schedules.ts'
 import { warnOfNamesake } from './schedules/schedule.ts'
@@ -41,6 +43,8 @@ interface CallOptions {
 const putBytesMax = 16 * 2 ** 20
 /** How long `close()` waits for calls in flight. */
 const closeMsMax = 1000
+/** Most unknown jobs have simply ended, so the storage looks for a missing right at most this often. */
+const rightCheckMs = 60_000
 
 /** The clusters of {@link storageOn}, by the options that stand for them. This keeps them out of the public types. */
 const lentClusters = new WeakMap<BrokerStorageOptions, () => Promise<Cluster>>()
@@ -69,6 +73,7 @@ export class BrokerStorage implements JobStorage {
   #closing: Promise<void> | undefined
   /** Counts the calls of `close()`, so that `open()` notices one. */
   #closes = 0
+  #rightCheckedMs = -Infinity
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: BrokerStorageOptions) {
@@ -194,10 +199,25 @@ export class BrokerStorage implements JobStorage {
   }
 
   async status (id: number, waiting?: AbortSignal): Promise<StoredStatus> {
-    if (waiting === undefined || waiting.aborted) return storedStatus(await this.#statuses.add(id))
-    const status = await this.#client(client => client.wait(id, waiting), { waits: true })
+    const status = waiting === undefined || waiting.aborted
+      ? await this.#statuses.add(id)
+      : await this.#client(client => client.wait(id, waiting), { waits: true })
     if (status === undefined) return { state: 'pending' }
+    if (status.state === 'unknown') await this.#warnIfUnreadable(id)
     return status.isGone ? { state: 'unknown' } : storedStatus(status)
+  }
+
+  /** A status needs the right Read, whereas a job's producer may already find it with Write. */
+  async #warnIfUnreadable (id: number): Promise<void> {
+    const nowMs = systemClock.monotonicMs()
+    if (this.#jobs?.isSecured !== true || nowMs < this.#rightCheckedMs + rightCheckMs) return
+    this.#rightCheckedMs = nowMs
+    const job = await this.#client(client => client.find(id)).catch(() => undefined)
+    if (job === undefined) return
+    warnOnce(
+      `job ${id} counts as unknown, because this user lacks the right Read on the tube ${shown(job.tube)}`,
+      'unreadable job'
+    )
   }
 
   async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {

@@ -3,6 +3,7 @@
  * job that has finished earlier. A storage that cannot wait is polled, and at once when this queue finishes the job.
  */
 import { systemClock } from '../base/clock.ts'
+import { startDeadline } from '../client/deadlines.ts'
 import { invalidArgument, RingMQError } from '../client/errors/error.ts'
 import { sleep, startTimer } from '../client/timers.ts'
 import { checkedDuration, checkedId, checkOptions } from './arguments.ts'
@@ -13,6 +14,8 @@ import type { StoredStatus } from './storage-features.ts'
 import { withFeature } from './support.ts'
 
 const waitersMax = 10_000
+/** A storage that can wait retries a read through a long outage, so the read at a timeout has a limit of its own. */
+const lastReadMsMax = 3000
 
 class Waiter implements StatusWatcher {
   readonly id: number
@@ -91,10 +94,15 @@ export class StatusWaiters {
       waiting?.abort(ended)
     }
     signal?.addEventListener('abort', abort)
-    const cancelTimeout = startTimer(timeoutMs, () => {
+    let cancelTimeout = startTimer(timeoutMs, () => {
       waiter.state = 'expired'
-      if (waiting === undefined) this.#polls.refresh(waiter)
-      else waiting.abort(ended)
+      if (waiting === undefined) return this.#polls.refresh(waiter)
+      waiting.abort(ended)
+      if (timeoutMs === 0) return
+      cancelTimeout = startDeadline(systemClock.monotonicMs() + lastReadMsMax, () => {
+        const message = `the wait for job ${id} has timed out, and the storage does not respond`
+        waiter.fail(new RingMQError('UNAVAILABLE', message, { canRetry: true }))
+      })
     })
     if (waiting === undefined) {
       this.#polls.add(waiter)
@@ -129,8 +137,11 @@ export class StatusWaiters {
   async #watch (waiter: Waiter, signal: AbortSignal): Promise<void> {
     while (waiter.state !== 'left') {
       const startedMs = systemClock.monotonicMs()
-      await this.#storage.status!(waiter.id, waiter.state === 'waiting' ? signal : undefined)
-        .then(status => waiter.onStatus(status), error => waiter.onError(error))
+      const waiting = waiter.state === 'waiting' ? signal : undefined
+      await this.#storage.status!(waiter.id, waiting).then(status => {
+        // An aborted wait says `pending` even in an outage, so only another read can tell.
+        if (waiting?.aborted !== true || status.state !== 'pending') waiter.onStatus(status)
+      }, error => waiter.onError(error))
       // The time of the call counts as a pause, so a storage that has waited is asked again at once.
       if (waiter.state === 'waiting') await sleep(Math.max(0, startedMs + pollMs - systemClock.monotonicMs()), signal)
     }

@@ -16,7 +16,7 @@ import type { NewJob } from './new-job.ts'
  * | `buried` | it is buried, and a kick makes it pending again |
  * | `failed` | a descendant is buried, until that is kicked; or it was buried itself with `onChildFailure: 'run'` |
  * | `cancelled` | it, or another job of its flow, was cancelled; or a debounced put has replaced it |
- * | `unknown` | it never existed, it has ended without `keep`, or its result has expired |
+ * | `unknown` | it never existed, it has ended without `keep`, its result has expired, or the user may not read it |
  */
 export type StatusState = 'pending' | 'done' | 'buried' | 'failed' | 'cancelled' | 'unknown'
 

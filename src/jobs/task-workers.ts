@@ -146,6 +146,10 @@ export class TaskWorkers {
     } else if (!isolation.admitsSuspect) {
       await reservation.finish({ to: 'ready', delayMs: suspectDelayMs, postpone: true })
     } else {
+      warnOnce(
+        `job ${id} has lost an earlier worker, so it runs alone, as do others like it; other jobs wait`,
+        'suspect'
+      )
       await isolation.alone(worker, this.#stopping, async () => await this.#run(reservation, worker))
     }
   }

@@ -1,5 +1,5 @@
 /** Runs a handler for each job of a topic, for programs that do not want to reserve and finish jobs by hand. */
-import { invalidArgument } from '../client/errors/error.ts'
+import { invalidArgument, RingMQError, shown } from '../client/errors/error.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
 import { warnOnce } from '../client/warnings.ts'
 import { checkedDuration, checkOptions, type PutOptions } from './arguments.ts'
@@ -89,13 +89,17 @@ export class Task<T, Result = unknown, Progress = unknown> {
   }
 
   /**
-   * Cancels a job by its id or idempotency key, as `queue.cancel` does.
+   * Cancels a job of this task by its id or idempotency key, as `queue.cancel` does.
    *
    * @returns false if the job has finished already
-   * @throws RingMQError  NOT_FOUND
+   * @throws RingMQError  NOT_FOUND, also for an unfinished job of another topic
    */
   async cancel (job: number | Pick<UniqueJob, 'uniqueId'>): Promise<boolean> {
-    return await this.#queue.cancel(typeof job === 'object' ? { ...job, topic: this.#topic } : job)
+    if (typeof job === 'object') return await this.#queue.cancel({ ...job, topic: this.#topic })
+    // All topics share their ids, and an id often comes straight from a web request.
+    const { topic = this.#topic } = await this.#queue.peek(job) ?? {}
+    if (topic !== this.#topic) throw new RingMQError('NOT_FOUND', `job ${job} is no job of ${shown(this.#topic)}`)
+    return await this.#queue.cancel(job)
   }
 
   /** Returns what has become of a job, with its result or progress as the handler has given it, by way of JSON. */

@@ -89,6 +89,7 @@ t.test('if the broker is down from the start, a wait goes on until the client cl
   const client = new RingMQ({ brokers: `127.0.0.1:${await freePort()}`, timeoutMs: 100 })
   const waiting = t.rejects(client.jobs().waitFor(1), { code: 'CLOSED' })
   await t.rejects(client.jobs().put('a', ''), { code: 'UNAVAILABLE' })
+  await t.rejects(client.jobs().waitFor(1, { timeout: 1 }), { code: 'UNAVAILABLE' }, 'no job seems to be pending')
   const [job] = await Promise.all([client.jobs().reserve('a'), client.close(), waiting])
   t.equal(job, undefined)
 })

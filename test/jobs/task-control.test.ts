@@ -38,6 +38,13 @@ t.test('a cancelled handler keeps its slot while it cleans up, and its error is 
   t.strictSame([await task.waitFor(second), events], [{ state: 'done' }, [1, 2]])
 })
 
+t.test("a task does not cancel another topic's job", async t => {
+  await using queue = await new JobQueue().start()
+  const id = await queue.put('a', '')
+  await t.rejects(new Task(queue, { topic: 'b' }).cancel(id), { code: 'NOT_FOUND', message: /no job of "b"/ })
+  t.strictSame(await queue.status(id), { state: 'pending' })
+})
+
 t.test('a cancellation just before the handler returns is no error', async t => {
   const storage = new MemoryStorage()
   await using queue = await new JobQueue({ storage }).start()

@@ -60,7 +60,7 @@ export function tubeAsJson (tube: TubeCounts): object {
 
 /** Formats the end of a pause, and the time until then. */
 export const pauseAsText = (leftMs: number, nowMs: number): string =>
-  leftMs === endlessPauseMs ? 'resumed' : `${new Date(nowMs + leftMs).toISOString()} (in ${spanAsText(leftMs)})`
+  leftMs === endlessPauseMs ? 'further notice' : `${new Date(nowMs + leftMs).toISOString()} (in ${spanAsText(leftMs)})`
 
 export const jobsAsText = (jobs: readonly SeenJob[], nowMs: number): string => tableOf(jobs, [
   { title: 'id', cell: job => job.id },

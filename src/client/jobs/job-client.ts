@@ -364,6 +364,10 @@ export class JobClient {
     return { jobs: found.jobs.map(seen), cursor: found.cursor || undefined }
   }
 
+  get isSecured (): boolean {
+    return this.#cluster.isSecured
+  }
+
   /** Returns a job without reserving it. */
   async find (id: number): Promise<SeenJob | undefined> {
     return (await this.#requests.send(jobFind, () => ({ id, withBody: true, allStates: true }))).jobs.map(seen)[0]

@@ -73,11 +73,11 @@ t.test('a failed flow is listed, and expires if it has keepFailed', async t => {
 t.test('a pause lasts until the tube is resumed', async t => {
   t.match(await run('pause night'), {
     code: 0,
-    stdout: /paused until resumed; .*jobs resume night/,
+    stdout: /paused until further notice; .*jobs resume night/,
     stderr: /check its name/
   })
   await run('put night x')
-  t.match((await run('stats night')).stdout, /│ resumed +│/)
+  t.match((await run('stats night')).stdout, /│ further notice +│/)
   t.equal((await run('reserve night --wait-timeout 0')).code, 6)
   await run('resume night')
   t.equal((await run('reserve night --wait-timeout 0')).stdout, 'x\n')
