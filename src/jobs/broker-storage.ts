@@ -2,7 +2,6 @@
  * Stores jobs in a cluster of brokers, where beanstalkd clients see the same jobs (docs/guides/jobs.md). The brokers
  * track delays and TTRs, and respond to a waiting worker as soon as a job is ready.
  */
-import { systemClock } from '../base/clock.ts'
 import { clusterAt, type RingMQOptions } from '../client/cluster/cluster-options.ts'
 import type { Cluster, ClusterOptions } from '../client/cluster/cluster.ts'
 import { ClosedError } from '../client/errors/connection-error.ts'
@@ -43,8 +42,6 @@ interface CallOptions {
 const putBytesMax = 16 * 2 ** 20
 /** How long `close()` waits for calls in flight. */
 const closeMsMax = 1000
-/** Most unknown jobs have simply ended, so the storage looks for a missing right at most this often. */
-const rightCheckMs = 60_000
 
 /** The clusters of {@link storageOn}, by the options that stand for them. This keeps them out of the public types. */
 const lentClusters = new WeakMap<BrokerStorageOptions, () => Promise<Cluster>>()
@@ -73,7 +70,8 @@ export class BrokerStorage implements JobStorage {
   #closing: Promise<void> | undefined
   /** Counts the calls of `close()`, so that `open()` notices one. */
   #closes = 0
-  #rightCheckedMs = -Infinity
+  /** Most unknown jobs have simply ended, so the storage examines one at a time, and none after its warning. */
+  #examinesUnknown = true
 
   /** @throws RingMQError  INVALID_ARGUMENT */
   constructor (options: BrokerStorageOptions) {
@@ -209,10 +207,10 @@ export class BrokerStorage implements JobStorage {
 
   /** A status needs the right Read, whereas a job's producer may already find it with Write. */
   async #warnIfUnreadable (id: number): Promise<void> {
-    const nowMs = systemClock.monotonicMs()
-    if (this.#jobs?.isSecured !== true || nowMs < this.#rightCheckedMs + rightCheckMs) return
-    this.#rightCheckedMs = nowMs
-    const job = await this.#client(client => client.find(id)).catch(() => undefined)
+    if (this.#jobs?.isSecured !== true || !this.#examinesUnknown) return
+    this.#examinesUnknown = false
+    const job = await this.#client(client => client.find(id, false)).catch(() => undefined)
+    this.#examinesUnknown = job === undefined
     if (job === undefined) return
     warnOnce(
       `job ${id} counts as unknown, because this user lacks the right Read on the tube ${shown(job.tube)}`,

@@ -167,7 +167,10 @@ async function callOn<T> (
   const place = requirePlace(session, flags)
   await session.cluster.brokers()
   const result = 'topic' in place
-    ? await calls.topic(ofTopics(session), { ...place, name })
+    ? await calls.topic(ofTopics(session), { ...place, name }).catch((error: { code?: string }) => {
+      if (error.code !== 'UNKNOWN_TOPIC_OR_PARTITION') throw error
+      throw new CliError(`there is no topic ${place.topic}; for a schedule of jobs, use --tube`, exitCode.notFound)
+    })
     : await mayHaveJobs(session) && await calls.tube(new JobClient(session.cluster).schedules, place.tube)
   if (result !== false && result !== undefined) return { place, result }
   const list = commandLine('schedule list', session.config)

@@ -368,9 +368,9 @@ export class JobClient {
     return this.#cluster.isSecured
   }
 
-  /** Returns a job without reserving it. */
-  async find (id: number): Promise<SeenJob | undefined> {
-    return (await this.#requests.send(jobFind, () => ({ id, withBody: true, allStates: true }))).jobs.map(seen)[0]
+  /** Returns a job without reserving it. Its body needs the right Read, and the rest only Describe. */
+  async find (id: number, withBody = true): Promise<SeenJob | undefined> {
+    return (await this.#requests.send(jobFind, () => ({ id, withBody, allStates: true }))).jobs.map(seen)[0]
   }
 
   /**

@@ -52,6 +52,7 @@ t.test('an operator sets, watches and deletes schedules', async t => {
   for (const verb of ['show', 'pause', 'resume', 'trigger', 'delete']) {
     t.match(await run(verb, 'sweep', '--tube', 'other'), { code: 4, stderr: /tube other has no schedule sweep/ })
     t.match(await run(verb, 'sweep', '--topic', 'reports'), { code: 4 })
+    t.match(await run(verb, 'sweep', '--topic', 'cleanup'), { code: 4, stderr: /use --tube/ })
   }
 
   const [sweep, report, body] = [
