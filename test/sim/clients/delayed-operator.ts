@@ -26,7 +26,7 @@ export interface DelayedOperatorOptions {
   readonly tell: (what: (invariant: Invariant) => void) => void
 }
 
-type Said = ResponseToRead<typeof delayedQuery>['topics'][number]['partitions'][number]
+type Said = ResponseToRead<typeof delayedCancel>['topics'][number]['partitions'][number]
 
 const requestedMax = 3
 /** Clients ask about what is new, mostly. */
