@@ -67,6 +67,8 @@ export class BrokerStorage implements JobStorage {
   readonly #children = new TurnBatch((ids: number[]) => this.#read(client => client.children(ids)))
   /** Calls in flight, except those that wait. */
   readonly #calls = new Set<Promise<unknown>>()
+  #isReached = false
+  #reaching: Promise<void> | undefined
   #closing: Promise<void> | undefined
   /** Counts the calls of `close()`, so that `open()` notices one. */
   #closes = 0
@@ -92,7 +94,8 @@ export class BrokerStorage implements JobStorage {
     this.#cluster?.close()
     this.#jobs = new JobClient(source instanceof Cluster ? source : this.#cluster = new Cluster(source))
     // A client's queue has no start that could report an outage, so each of its calls deals with that itself.
-    if (source instanceof Cluster) return
+    this.#isReached = !(source instanceof Cluster)
+    if (!this.#isReached) return
     try {
       // The first request makes the brokers create the job queue if it does not exist.
       await this.#request(async client => await client.reach(), { opens: true })
@@ -330,9 +333,22 @@ export class BrokerStorage implements JobStorage {
     return await this.#client(request)
   }
 
+  /** The first calls wait for a leader together, because separate retries would change their order. */
+  #reach (client: JobClient): Promise<void> {
+    return (this.#reaching ??= client.reach().then(() => {
+      this.#isReached = true
+    }, error => {
+      this.#reaching = undefined
+      throw error
+    }))
+  }
+
   async #client<T> (request: (client: JobClient) => Promise<T>, options: CallOptions = {}): Promise<T> {
     if (this.#jobs === undefined) throw new ClosedError()
-    const call = request(this.#jobs)
+    const client = this.#jobs
+    const call = this.#isReached || options.waits === true
+      ? request(client)
+      : this.#reach(client).then(() => request(client))
     if (options.waits !== true) this.#calls.add(call)
     try {
       return await call

@@ -16,13 +16,14 @@ t.test('the queue of a client', async t => {
   await t.test('needs no start, keeps the order of its first calls, and leaves the connections open', async t => {
     const queue = observer.jobs()
     t.equal(observer.jobs(), queue)
-    t.strictSame(await Promise.all([queue.put('a', '1'), queue.put('a', '2')]), [1, 2])
+    const ids = Array.from({ length: 20 }, (_, index) => index + 1)
+    t.strictSame(await Promise.all(ids.map(id => queue.put('a', `${id}`))), ids)
     await queue.stop()
     let opened = 0
     const count = (): number => opened++
     subscribe('ringmq:connection:open', count)
     t.teardown(() => unsubscribe('ringmq:connection:open', count))
-    t.strictSame([await observer.jobs().put('a', '3'), opened], [3, 0])
+    t.strictSame([await observer.jobs().put('a', ''), opened], [21, 0])
   })
 
   await t.test("serves a closing client's handlers, and reserves no more", async t => {
