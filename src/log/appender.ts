@@ -21,6 +21,8 @@ import type { Block, BlockHolder, BlockPool } from './block-pool.ts'
  * The limit on blocks that one log keeps in memory to serve reads after they are written. Other logs may reclaim them.
  */
 const tailBlocksMax = 16
+/** A consumer that is at most this far behind another finds its batch without a search from the block's start. */
+const trailBytes = 4096
 /**
  * The size limit of a group write: all of its batches begin within this many bytes of its start. The last batch may end
  * beyond that.
@@ -42,6 +44,8 @@ export class Appender implements BlockHolder {
   #hintBlock: Block | undefined
   #hintAt = 0
   #hintOffset = -1
+  /** A position in that block shortly before the last read, because other consumers often follow close behind. */
+  #hintStart = 0
   /** The position where the last {@link gather} ended. Followers nearly always read sequentially. */
   #gatherBlock: Block | undefined
   #gatherAt = 0
@@ -234,7 +238,8 @@ export class Appender implements BlockHolder {
       block = this.#first
       while (block !== undefined && block.wholeEndOffset <= offset) block = block.next
       if (block === undefined || block.firstOffset > offset) return undefined
-      at = block.firstAt
+      const followsHint = block === this.#hintBlock && baseOffsetOf(block.bytes, this.#hintStart) <= offset
+      at = followsHint ? this.#hintStart : block.firstAt
       while (nextOffsetOf(block.bytes, at) <= offset) at += batchBytesOf(block.bytes, at)
     }
     const { bytes } = block
@@ -258,6 +263,8 @@ export class Appender implements BlockHolder {
       } while (nextOffset < endOffset && end < wholeEnd && end + batchBytesOf(bytes, end) - at <= maxBytes)
     } else if (nextOffset < endOffset && !always) return undefined
     this.#pool.lend(block)
+    if (block !== this.#hintBlock || at < this.#hintStart || at - this.#hintStart > 2 * trailBytes) this.#hintStart = at
+    else if (at - this.#hintStart > trailBytes) this.#hintStart += batchBytesOf(bytes, this.#hintStart)
     this.#hintBlock = block
     this.#hintAt = end
     this.#hintOffset = nextOffset

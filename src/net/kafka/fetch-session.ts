@@ -32,11 +32,25 @@ export interface FetchTarget {
 }
 
 /** Returns each partition once, in order of first occurrence. If a partition is repeated, its last values count. */
-export function fetchTargets (topics: Request['topics']): Map<string, FetchTarget> {
-  const targets = new Map<string, FetchTarget>()
+export const fetchTargets = (topics: Request['topics']): Map<string, FetchTarget> => byKey(listTargets(topics))
+
+/** Like {@link fetchTargets}, for a fetch without a session. Building a key is a noticeable part of a small fetch. */
+export function sessionlessTargets (topics: Request['topics']): FetchTarget[] {
+  const targets = listTargets(topics)
+  return targets.length < 2 ? targets : [...byKey(targets).values()]
+}
+
+function byKey (targets: readonly FetchTarget[]): Map<string, FetchTarget> {
+  const keyed = new Map<string, FetchTarget>()
+  for (const target of targets) keyed.set(keyOf(target.topic, target.topicId, target.index), target)
+  return keyed
+}
+
+function listTargets (topics: Request['topics']): FetchTarget[] {
+  const targets: FetchTarget[] = []
   for (const { name, topicId, partitions } of topics) {
     for (const { index, fetchOffset, partitionMaxBytes, currentLeaderEpoch, lastFetchedEpoch } of partitions) {
-      targets.set(keyOf(name, topicId, index), {
+      targets.push({
         topic: name,
         topicId,
         index,
