@@ -198,7 +198,8 @@ export function redisFeatures (t: Test, server: RedisServer, isCluster: boolean)
     const storage = await connect(t)
     const statuses = await Promise.all([5000, ...ids].map(id => storage.status(id)))
     t.same(statuses.map(({ state }) => state), ['unknown', ...ids.map(() => 'pending')])
-    t.ok(calls().length < 10)
+    // The storages also tidy the topics in the background, and get further on some runs than on others.
+    t.ok(calls().filter(({ args: [script] }) => script !== 'tidy').length <= 4)
   })
 
   t.test('beyond the budget for stack traces, only the error is stored', async t => {
