@@ -464,11 +464,8 @@ class Reactor {
     this.#tls?.close()
     this.#kafka?.quiesce()
     this.#jobs?.quiesce()
-    while (
-      (this.#kafka?.connections.openExchanges ?? 0) + (this.#jobs?.openCommands ?? 0) > 0 && clock.monotonicMs() < end
-    ) {
-      await this.#ports.sleep(drainPollMs)
-    }
+    const isBusy = (): boolean => this.#kafka?.connections.isDrained === false || (this.#jobs?.openCommands ?? 0) > 0
+    while (isBusy() && clock.monotonicMs() < end) await this.#ports.sleep(drainPollMs)
     // The partitions close next, so allow time for the release of the workers' jobs to be written.
     if (this.#jobs?.end() === true) await this.#ports.sleep(jobsReleaseMs)
   }

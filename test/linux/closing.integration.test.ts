@@ -37,6 +37,11 @@ const inheritable = (pid: number): string[] =>
     }
   })
 
+async function isListening (port: number): Promise<boolean> {
+  const socket = connect({ host: '127.0.0.1', port })
+  return await once(socket, 'connect').then(() => true, () => false).finally(() => socket.destroy())
+}
+
 /** The broker may itself inherit descriptors from whatever runs the tests. */
 const passedOn = inheritable(process.pid)
 
@@ -91,9 +96,8 @@ for (const io of ['auto', 'portable']) {
     t.same(responsesIn(await buffer(idle)), ['cut'], 'the idle timeout closes a client that does not read')
 
     const last = await beginFetches(12)
-    const witness = await RawClient.connect(broker.address)
     const exit = broker.signal('SIGTERM')
-    await witness.closed
+    await until(async () => !await isListening(port))
     t.same(responsesIn(await buffer(last)), [0], 'a stop completes the response that has begun')
     t.match(await exit, { code: 0 })
     t.notMatch(broker.errors, '"level":"error"')

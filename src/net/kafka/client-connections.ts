@@ -96,6 +96,11 @@ export class ClientConnections {
     return count
   }
 
+  /** Whether every request has its response, and the kernel has taken all of it. */
+  get isDrained (): boolean {
+    return this.openExchanges === 0 && this.#sessions.values().every(({ connection }) => connection.isFlushed)
+  }
+
   /** @param thread  set if the client connected to this thread's own port instead of the broker's shared port */
   accept (
     handle: unknown,
