@@ -46,17 +46,13 @@ export class OffsetRequests {
     const added = new Usage()
     const size: Size = { added, entryBytes: 0 }
     const group = this.#table.groups.get(groupId)
-    // The offsets of an open transaction are stored in addition to the committed ones, so they count in full against
-    // the limits.
-    const present = transaction === undefined ? group?.offsets : undefined
-    const offsetBytes = transaction === undefined ? committedBytes : stagedOffsetBytes
     const errorCodes: number[] = []
     const committed: Array<[TopicId, SavedOffset[]]> = []
     for (const { id, partitions } of request.topics) {
       const offsets: SavedOffset[] = []
       for (const { partition, offset, leaderEpoch, metadata } of partitions) {
         const errorCode = rejection === ErrorCode.NONE
-          ? this.#admit(present?.metadataBytes(id, partition), metadata ?? '', offsetBytes, size)
+          ? this.#admit(group?.offsets.metadataBytes(id, partition), metadata ?? '', transaction !== undefined, size)
           : rejection
         if (errorCode === ErrorCode.NONE) offsets.push([partition, offset, leaderEpoch, metadata ?? ''])
         errorCodes.push(errorCode)
@@ -90,8 +86,9 @@ export class OffsetRequests {
    * Returns the error code if one more offset would exceed a limit. Otherwise adds the offset to `size` and returns 0.
    * @param present  the size of the metadata already committed for the partition, or undefined if it has no offset
    */
-  #admit (present: number | undefined, metadata: string, offsetBytes: number, size: Size): number {
+  #admit (present: number | undefined, metadata: string, isStaged: boolean, size: Size): number {
     const { added } = size
+    const offsetBytes = isStaged ? stagedOffsetBytes : committedBytes
     const { config, committedPartitions, bytes } = this.#budget
     const metadataBytes = Buffer.byteLength(metadata)
     if (metadataBytes > config.offsetMetadataBytesMax) return ErrorCode.OFFSET_METADATA_TOO_LARGE
@@ -103,9 +100,15 @@ export class OffsetRequests {
     }
     const growth = isNew ? offsetBytes + metadataBytes : Math.max(metadataBytes - present, 0)
     if (growth > 0 && bytes + added.bytes + growth > config.bytesMax) return ErrorCode.INVALID_COMMIT_OFFSET_SIZE
+    // A staged offset is stored beside the one that it will replace. So that transactions continue in a full partition,
+    // such offsets have extra room for one largest commit, and wait for other transactions to end if that is used up.
+    const stored = isStaged ? offsetBytes + metadataBytes : growth
+    if (isStaged && bytes + added.bytes + stored > config.bytesMax + config.entryBytesMax) {
+      return ErrorCode.CONCURRENT_TRANSACTIONS
+    }
     size.entryBytes = entryBytes
-    added.bytes += growth
-    if (isNew) added.committedPartitions++
+    added.bytes += stored
+    if (isNew || isStaged) added.committedPartitions++
     return ErrorCode.NONE
   }
 

@@ -29,8 +29,7 @@ const fetchesMax = 2
  * ApiVersions on only one of its connections, so connections that name no software get no hints either.
  */
 const softwareWithoutTags = 'platformatic-kafka'
-/** The client whose subscription patterns skip internal topics, as its `exclude.internal.topics` is on by default. */
-const softwareSkippingInternal = 'apache-kafka-java'
+const javaSoftware = 'apache-kafka-java'
 
 /** The server that handles the requests of all sessions of a thread. */
 export interface SessionHost {
@@ -92,8 +91,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   openedAt = 0
   /** Whether the client has named its software on this connection and can parse leader hints in tagged fields. */
   takesHints = false
-  /** Whether the client's subscription patterns skip internal topics, so that it fetches one only on purpose. */
-  patternsSkipInternal = false
+  isJava = false
   hasFetchedInternal = false
   #speaksHttp = false
   /**
@@ -126,7 +124,7 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   /** @param software  the client software name from ApiVersions, or '' if there is none */
   introduce (software: string): void {
     this.takesHints = software !== '' && software !== softwareWithoutTags
-    this.patternsSkipInternal = software === softwareSkippingInternal
+    this.isJava = software === javaSoftware
   }
 
   handleFrame (_connection: Connection, bytes: Uint8Array, start: number, end: number): boolean {

@@ -361,6 +361,18 @@ t.test('16: a transaction whose marker does not come is looked for, and ends as 
   t.end()
 })
 
+t.test('a full coordinator takes the same offsets in transactions as outside them', t => {
+  const kit = new LogKit({ bytesMax: 2000, entryBytesMax: 300 })
+  const codes = Array.from({ length: 100 }, (_, partition) => kit.commit({ partition }))
+  t.strictSame([codes[0], codes[99]], [NONE, INVALID_COMMIT_OFFSET_SIZE])
+  t.equal(commit(kit, { partition: 99 }), INVALID_COMMIT_OFFSET_SIZE)
+  t.strictSame([7, 8, 9].map(producerId => commit(kit, { producerId })), [NONE, NONE, CONCURRENT_TRANSACTIONS])
+  t.equal(kit.commit({ partition: 1 }), NONE)
+  mark(kit)
+  t.equal(commit(kit, { producerId: 9 }), NONE, 'the end of a transaction makes room for the next')
+  t.end()
+})
+
 t.test('bounds, and groups in memory', t => {
   const kit = new LogKit({ committedPartitionsMax: 2, waitingMax: 1 })
   kit.commit()
@@ -369,7 +381,7 @@ t.test('bounds, and groups in memory', t => {
   const waiting = send(kit)
   t.equal(codeOf(kit, send(kit)), CONCURRENT_TRANSACTIONS)
   kit.reply()
-  t.equal(codeOf(kit, waiting), INVALID_COMMIT_OFFSET_SIZE)
+  t.equal(codeOf(kit, waiting), NONE, 'an offset that replaces a committed one fits')
   const [one, two] = [fetch(kit, false, 1), fetch(kit, false, 1)]
   t.ok(kit.waits(one))
   t.strictSame(fetched(kit, two), [-1, NONE], 'so many wait, the others get what there is')

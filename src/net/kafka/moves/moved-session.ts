@@ -20,7 +20,7 @@ export interface MovedSession {
   readonly openedAt: number
   readonly clientId: string | null
   readonly takesHints: boolean
-  readonly patternsSkipInternal: boolean
+  readonly isJava: boolean
   readonly hasFetchedInternal: boolean
   readonly redirects: Map<string, number>
   readonly fetchSession: SavedFetchSession | undefined
@@ -42,7 +42,7 @@ export function saveSession (session: Session, { security }: Gateway): MovedSess
     openedAt: session.openedAt,
     clientId: session.clientId,
     takesHints: session.takesHints,
-    patternsSkipInternal: session.patternsSkipInternal,
+    isJava: session.isJava,
     hasFetchedInternal: session.hasFetchedInternal,
     redirects: session.redirectedFetches.sentAt,
     fetchSession: session.fetchSession?.save(),
@@ -58,7 +58,7 @@ export function restoreSession (session: Session, moved: MovedSession, { securit
   session.openedAt = moved.openedAt
   session.clientId = moved.clientId
   session.takesHints = moved.takesHints
-  session.patternsSkipInternal = moved.patternsSkipInternal
+  session.isJava = moved.isJava
   session.hasFetchedInternal = moved.hasFetchedInternal
   session.redirectedFetches = new RedirectedFetches(moved.redirects)
   // A revocation misses a connection in transit. Without its fetch session, the client names its partitions again.

@@ -88,6 +88,12 @@ function errorFor (exchange: Exchange, errorCode: number): number {
     // coordinator. All clients retry on UNKNOWN_TOPIC_OR_PARTITION, so older versions get that instead.
     case ErrorCode.CONCURRENT_TRANSACTIONS:
       return version < firstThatAdds ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : errorCode
+    // This error is fatal to a Java producer, although the coordinator may have room again soon. A newer one can abort
+    // the transaction instead, and an older one retries.
+    case ErrorCode.INVALID_COMMIT_OFFSET_SIZE:
+      if (!exchange.session.isJava) return errorCode
+      if (version < firstWithAbortable) return ErrorCode.COORDINATOR_NOT_AVAILABLE
+      return errorFor(exchange, ErrorCode.TRANSACTION_ABORTABLE)
     default:
       return errorCode
   }

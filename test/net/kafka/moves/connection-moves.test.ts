@@ -76,7 +76,7 @@ test('a busy connection moves by itself, and keeps its identity', async t => {
   await send(client, 2)
   t.strictSame(pair.appends.at(-1), [1, 2])
   const [after] = pair.target.kafka.connections.sessions
-  t.has(after, { openedAt: before!.openedAt, takesHints: true, patternsSkipInternal: true, caller: before!.caller })
+  t.has(after, { openedAt: before!.openedAt, takesHints: true, isJava: true, caller: before!.caller })
   t.equal(after!.connection.remote, before!.connection.remote)
   t.equal(pair.source.kafka.connections.count, 0)
   t.equal(pair.target.metrics.at(metrics.connectionsOpened), 0)

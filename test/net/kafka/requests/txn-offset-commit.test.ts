@@ -8,6 +8,7 @@ import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/domain/ids.ts'
 import { groupsTopic, internalConfig, transactionsTopic } from '../../../../src/base/domain/internal-topics.ts'
 import { offsetFetch } from '../../../../src/protocol/apis/offset-fetch.ts'
+import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { txnOffsetCommit } from '../../../../src/protocol/apis/txn-offset-commit.ts'
 import type { RawClient } from '../../../broker/raw-client.ts'
 import {
@@ -118,6 +119,14 @@ t.test('older versions get errors that their clients survive', async t => {
     versions.map(version => version < 5 ? UNKNOWN_TOPIC_OR_PARTITION : CONCURRENT_TRANSACTIONS)
   )
   t.strictSame(await all(ErrorCode.ILLEGAL_GENERATION), versions.map(() => ErrorCode.ILLEGAL_GENERATION))
+  const full = ErrorCode.INVALID_COMMIT_OFFSET_SIZE
+  t.strictSame(await all(full), versions.map(() => full))
+  await client.call(apiVersions, 3, { clientSoftwareName: 'apache-kafka-java', clientSoftwareVersion: '4' })
+  t.strictSame(
+    await all(full),
+    versions.map(version => version < 4 ? ErrorCode.COORDINATOR_NOT_AVAILABLE : TRANSACTION_ABORTABLE),
+    'a full coordinator is not fatal to Java'
+  )
   client.clientId = 'app-StreamThread-1-0_3-producer'
   t.strictSame(await all(TRANSACTION_ABORTABLE), versions.map(() => INVALID_PRODUCER_EPOCH), 'Kafka Streams is fenced')
 })
