@@ -24,7 +24,7 @@ export function pace (world: World, brokers: readonly SimBroker[], shape: Shape)
     adjust(groupsTopic, { partitions: shape.internalPartitions }),
     adjust(transactionsTopic, { partitions: shape.internalPartitions }),
     adjust(trimmingLimits, { snapshotBytesMin: shape.snapshotBytesMin }),
-    adjust(retentionPace, { checkMs: shape.isBrief === true ? 500 : retentionCheckMs }),
+    adjust(retentionPace, { checkMs: shape.isBrief === true ? 500 : retentionCheckMs, firstRetryPeriodMs: 0 }),
     adjust(keptRuns, { newest: runs, longest: runs }),
     pacePending(world, shape),
     paceTransactions(shape.transactions),

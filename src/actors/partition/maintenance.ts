@@ -23,7 +23,6 @@ import type { PartitionState } from './partition-state.ts'
 
 /** The interval of checkpoints, and of syncs in flush mode `interval`, while a partition is being written to. */
 const maintenanceMs = 1000
-export const retentionPace = { checkMs: 30_000 } // shorter in simulations, which last a minute
 /** The number of appended bytes after which a snapshot is taken. It roughly bounds the replay after a crash. */
 const snapshotBytes = 64 * 1024 * 1024
 /**
@@ -36,6 +35,8 @@ const producerIdleMsMax = 24 * 3600 * 1000
  * timestamps are. That is longer than clients retry by default.
  */
 const retryPeriodMs = 10 * 60_000
+/** Both are shorter in simulations, which last a minute. */
+export const retentionPace = { checkMs: 30_000, firstRetryPeriodMs: retryPeriodMs }
 
 interface MaintenanceDue extends Message {
   readonly kind: 'maintenance'
@@ -86,7 +87,7 @@ export class Maintenance {
    * The log end offsets at the start of the previous and the current retry period, and the time when the current one
    * ends.
    */
-  #recent: { readonly from: number, readonly nextFrom: number, readonly untilMs: number }
+  #recent: { readonly from: number, readonly nextFrom: number, untilMs?: number }
 
   constructor (options: MaintenanceOptions) {
     this.#options = options
@@ -96,7 +97,8 @@ export class Maintenance {
     this.#compaction = options.compaction
     this.#snapshotVersion = options.replica.state.configurations.version
     this.#endSeen = options.replica.log.logEndOffset
-    this.#recent = { from: this.#endSeen, nextFrom: this.#endSeen, untilMs: -Infinity }
+    // The log does not say when its batches arrived, so any of them may still be retried.
+    this.#recent = { from: 0, nextFrom: this.#endSeen }
     this.#bytesSinceSnapshot = bytesBehindSnapshot(options.replica.log)
     this.#noteSaved()
   }
@@ -254,6 +256,7 @@ export class Maintenance {
 
   /** Returns an offset at or below all batches that arrived in the last retry period. */
   #recentFrom (now: number): number {
+    this.#recent.untilMs ??= now + retentionPace.firstRetryPeriodMs
     const { nextFrom, untilMs } = this.#recent
     if (now >= untilMs) this.#recent = { from: nextFrom, nextFrom: this.#endSeen, untilMs: now + retryPeriodMs }
     return this.#recent.from

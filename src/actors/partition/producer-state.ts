@@ -50,7 +50,7 @@ interface Batch {
   readonly lastSequence: number
   readonly baseOffset: number
   readonly lastOffset: number
-  /** The log-append timestamp, for the response to a retry. Snapshots do not keep it. */
+  /** The log-append timestamp, for the response to a retry. */
   readonly appendTimeMs?: number | undefined
 }
 
@@ -97,8 +97,19 @@ const isLost = (producer: Producer, before: Producer | undefined): boolean =>
 
 const floorAt = (epoch: number, { lastSequence, lastOffset }: Batch): Floor => ({ epoch, lastSequence, lastOffset })
 
-/** A producer in a snapshot. Older snapshots lack `floor`. Only producers with markers have `ended`, newest first. */
-type Row = [id: number, epoch: number, lastTimestamp: number, batches: number[], floor?: number[], ended?: number[]]
+/**
+ * A producer in a snapshot. Older snapshots lack `floor`, and empty lists are left out at the end. `ended` has the
+ * newest marker first, and `appendTimes` has -1 for a batch without a log-append timestamp.
+ */
+type Row = [
+  id: number,
+  epoch: number,
+  lastTimestamp: number,
+  batches: number[],
+  floor?: number[],
+  ended?: number[],
+  appendTimes?: number[]
+]
 
 /** The result of checking an incoming batch against the state at the log's end. */
 export type SequenceCheck =
@@ -340,7 +351,9 @@ export class ProducerState {
         batches.flatMap(b => [b.baseSequence, b.lastSequence, b.baseOffset, b.lastOffset]),
         last
       ]
-      rows.push(ended.length === 0 ? row : [...row, ended])
+      if (batches.some(b => b.appendTimeMs !== undefined)) row.push(ended, batches.map(b => b.appendTimeMs ?? -1))
+      else if (ended.length > 0) row.push(ended)
+      rows.push(row)
     }
     return encode([forgottenMax, ...rows])
   }
@@ -351,14 +364,15 @@ export class ProducerState {
     const rows = decode<Array<number | Row>>(bytes)
     // Older snapshots do not record the highest forgotten id.
     this.#forgottenMax = typeof rows[0] === 'number' ? rows.shift() as number : Infinity
-    for (const [id, epoch, lastTimestamp, numbers, last = [], markers = []] of rows as Row[]) {
+    for (const [id, epoch, lastTimestamp, numbers, last = [], markers = [], times = []] of rows as Row[]) {
       const batches: Batch[] = []
       for (let i = 0; i + 3 < numbers.length; i += 4) {
         batches.push({
           baseSequence: numbers[i]!,
           lastSequence: numbers[i + 1]!,
           baseOffset: numbers[i + 2]!,
-          lastOffset: numbers[i + 3]!
+          lastOffset: numbers[i + 3]!,
+          appendTimeMs: times[i / 4] === -1 ? undefined : times[i / 4]
         })
       }
       const floor = last.length === 3 ? { epoch: last[0]!, lastSequence: last[1]!, lastOffset: last[2]! } : undefined

@@ -358,6 +358,21 @@ t.test('a producer that writes old timestamps is remembered for as long as it ma
   await cluster.close()
 })
 
+t.test('a restart does not shorten the time in which such a producer may retry', async t => {
+  const cluster = new PartitionCluster({ initial: [1] })
+  cluster.aheadMs = nowMs
+  const old = { producerId: 7, producerEpoch: 0, baseSequence: 0, timestamp: 1000 }
+  const leader = await cluster.elected()
+  const { baseOffset } = await sent(cluster, leader, ['a'], old)
+  await leader.stop()
+  leader.start()
+  await cluster.run(9 * 60_000)
+  t.match(await sent(cluster, leader, ['a'], old), { errorCode: 0, baseOffset })
+  await cluster.run(3 * 60_000)
+  t.equal(leader.state.producers.size, 0)
+  await cluster.close()
+})
+
 t.test('a transaction is neither compared nor remembered', async t => {
   const state = new PartitionState(byId)
   const batch = batchOf([withId('a')], { producerId: 5, producerEpoch: 0, baseSequence: 0, attributes: 0x10 })

@@ -164,3 +164,15 @@ t.test('a replay of very many markers of one producer ends, and a snapshot has t
   restored.restore(snapshot)
   t.match(restored.endedOf(7), { number: count, offset: count })
 })
+
+t.test('a snapshot keeps the log-append timestamps for the responses to retries', async t => {
+  const state = new ProducerState()
+  state.update(7, 0, 0, 10, 0, 1000)
+  state.update(7, 0, 1, 11, 0, 2000, true)
+  const restored = new ProducerState()
+  restored.restore(state.snapshot())
+  t.strictSame([0, 1].map(sequence => restored.check(7, 0, sequence, 0)), [
+    { kind: 'duplicate', baseOffset: 10, lastOffset: 10 },
+    { kind: 'duplicate', baseOffset: 11, lastOffset: 11, appendTimeMs: 2000 }
+  ])
+})
