@@ -1,6 +1,6 @@
 /** Gives the security APIs, and the leader of the job queue, their view of this broker. */
 import type { TubeRights } from '../actors/jobs/job-access.ts'
-import { ResourceType, tubeResource } from '../base/domain/acl.ts'
+import { resourceText, ResourceType, tubeResource } from '../base/domain/acl.ts'
 import { type Metric, metrics } from '../base/metrics/metrics.ts'
 import type { Gateway } from '../net/gateway/gateway.ts'
 import type { BrokerSecurity } from '../net/kafka/request-context.ts'
@@ -28,6 +28,13 @@ export function tubeRights (current: () => Gateway | undefined): TubeRights {
     canDecide: caller => current()?.security!.isCurrent === true || current()?.rights!.restricts(caller) === false,
     allows: (caller, api, operation, tube) =>
       current()!.rights!.allows(caller, api, operation, type, tubeResource(tube)),
-    shows: (caller, operation, tube) => current()!.rights!.shows(caller, operation, type, tubeResource(tube))
+    shows: (caller, operation, tube) => current()!.rights!.shows(caller, operation, type, tubeResource(tube)),
+    changed: (caller, api, tube, detail) =>
+      current()?.audit.change(caller, {
+        api,
+        resource: resourceText(type, tubeResource(tube)),
+        detail,
+        isRoutine: true
+      })
   }
 }

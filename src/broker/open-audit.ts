@@ -15,6 +15,14 @@ import type { ReactorPorts } from './reactor-ports.ts'
 /** The buffer for changes. One request can delete all 50,000 ACLs, and each of them gets a line. */
 const changeCharsMax = 32 * 2 ** 20
 
+/** The parts of the security files that decide who gets in. */
+const auditedFiles = [
+  ['adminVerifiers', 'User:admin', 'a new password'],
+  ['tls', 'Broker', 'new certificates or revocation lists'],
+  ['clusterSecrets', 'Broker', 'new cluster secrets']
+] as const
+const noClient = { principal: '', host: '', listener: '' }
+
 export interface OpenedAudit {
   readonly audit: Audit
   /** Writes what is buffered, and closes the file. */
@@ -24,7 +32,7 @@ export interface OpenedAudit {
 /** @throws if the file cannot be created, which is a configuration error */
 export function openAudit (
   { init, thread }: Pick<ThreadContext<ReactorInit>, 'init' | 'thread'>,
-  { clock, every }: Pick<ReactorPorts, 'clock' | 'every'>
+  { clock, every, securityFiles }: Pick<ReactorPorts, 'clock' | 'every' | 'securityFiles'>
 ): OpenedAudit {
   const { logDir, nodeId } = init.config
   const file = logDir === '' ? undefined : { ...init.logger.file!, path: join(logDir, 'audit.log') }
@@ -40,6 +48,12 @@ export function openAudit (
     writeOther: line => others.write(line),
     countLost: count => row.add(metrics.auditLost, count)
   })
+  // Every thread has a copy of the files, so only the first one reports their changes.
+  const stopFiles = thread !== 0 ? undefined : securityFiles.onChange((current, previous) => {
+    for (const [part, resource, detail] of auditedFiles) {
+      if (current[part] !== previous[part]) audit.change(noClient, { api: 'reloadSecurityFiles', resource, detail })
+    }
+  })
   const stopPeriods = every(mergeMs, () => audit.endPeriod())
   const stopWatching = file && watchLogFile(file, thread === 0, async () => {
     await Promise.all([changes.reopen(), others.reopen()])
@@ -47,6 +61,7 @@ export function openAudit (
   return {
     audit,
     close: async () => {
+      stopFiles?.()
       stopPeriods()
       audit.endPeriod()
       await stopWatching?.()

@@ -3,8 +3,9 @@
  *
  * A client can cause logins and denials at any rate. The first event of a kind is written at once, and its repeats are
  * written as one line with a `count` when the period ends. Logins, failed logins and denials each have their own limit
- * for distinct events in a period, so that strangers cannot displace the events of users. Changes are never merged,
- * because their order matters, and they have their own buffer.
+ * for distinct events in a period, so that strangers cannot displace the events of users. Changes are not merged,
+ * because their order matters, and they have their own buffer. Routine changes, such as cancellations of jobs, are the
+ * exception: after the first few of a period, they lose their details and are merged.
  */
 import { printable } from '../base/text/printable.ts'
 import type { Audit, AuditedClient, Change, Denial, Findings, InsecureConnection, Login } from './audit.ts'
@@ -16,6 +17,8 @@ export const mergeMs = 10_000
 export const distinctMax = 1000
 /** Each client gets this many until twice that limit is reached, so that one client's flood cannot hide the others. */
 const distinctPerClient = 10
+/** The most routine changes in a period that keep their details, for one principal, API and resource. */
+export const detailedMax = 20
 /** Longer texts are cut. No valid name of a topic, a tube or a user is as long. */
 const textCharsMax = 512
 /** The lines that stay in memory for the console. Each event has its own, so that logins cannot displace changes. */
@@ -37,18 +40,27 @@ type Fields = Readonly<Record<string, string | undefined>>
 class Repeats {
   readonly events = new Map<string, { readonly fields: Fields, count: number }>()
   readonly countsByClient = new Map<string, number>()
+  /** The list of recent lines that these events go to, if it is not that of their `event`. */
+  readonly list: string | undefined
+
+  constructor (list?: string) {
+    this.list = list
+  }
 }
 
 export class AuditLog implements Audit {
   readonly #options: AuditLogOptions
   readonly #findings = new FindingTable()
   /** The events of the current period. */
-  readonly #repeats: Readonly<Record<'logins' | 'failedLogins' | 'denials' | 'failedChanges', Repeats>> = {
+  readonly #repeats = {
     logins: new Repeats(),
     failedLogins: new Repeats(),
     denials: new Repeats(),
-    failedChanges: new Repeats()
-  }
+    failedChanges: new Repeats(),
+    routineChanges: new Repeats('routine')
+  } as const
+  /** The routine changes of the period that have kept their details. */
+  #detailed = { total: 0, counts: new Map<string, number>() }
   /** The newest lines by event, oldest first. */
   readonly #recent = new Map<string, string[]>()
   /** The events that were lost in the current period. */
@@ -83,7 +95,7 @@ export class AuditLog implements Audit {
     })
   }
 
-  change (client: AuditedClient, { api, resource, detail, failure }: Change): void {
+  change (client: AuditedClient, { api, resource, detail, failure, isRoutine = false }: Change): void {
     const fields = {
       event: 'change',
       outcome: failure === undefined ? 'done' : 'failed',
@@ -93,8 +105,13 @@ export class AuditLog implements Audit {
       detail: detail && shown(detail),
       reason: failure && shown(failure)
     }
-    if (failure === undefined) this.#options.writeChange(this.#line(fields))
-    else this.#merge(this.#repeats.failedChanges, client.principal, fields)
+    const { failedChanges, routineChanges } = this.#repeats
+    if (isRoutine) {
+      if (detail !== undefined && this.#keepsDetail(`${fields.principal} ${api} ${fields.resource}`)) {
+        this.#options.writeOther(this.#line(fields, routineChanges.list))
+      } else this.#merge(routineChanges, client.principal, { ...fields, detail: undefined })
+    } else if (failure === undefined) this.#options.writeChange(this.#line(fields))
+    else this.#merge(failedChanges, client.principal, fields)
   }
 
   insecure (connection: InsecureConnection): () => void {
@@ -106,7 +123,8 @@ export class AuditLog implements Audit {
   }
 
   recent (event: string | null): string[] {
-    return (event === null ? [...this.#recent.values()] : [this.#recent.get(event) ?? []]).flat()
+    const lists = event === null ? [...this.#recent.keys()] : event === 'change' ? [event, 'routine'] : [event]
+    return lists.flatMap(list => this.#recent.get(list) ?? [])
   }
 
   /** Counts events that will not be in the log. */
@@ -117,9 +135,10 @@ export class AuditLog implements Audit {
 
   /** Writes the repeats and the losses of the period. Call it every {@link mergeMs}, and before the log closes. */
   endPeriod (): void {
-    for (const { events, countsByClient } of Object.values(this.#repeats)) {
+    this.#detailed = { total: 0, counts: new Map() }
+    for (const { events, countsByClient, list } of Object.values(this.#repeats)) {
       for (const { fields, count } of events.values()) {
-        if (count > 0) this.#options.writeOther(this.#line({ ...fields, count }))
+        if (count > 0) this.#options.writeOther(this.#line({ ...fields, count }, list))
       }
       events.clear()
       countsByClient.clear()
@@ -129,7 +148,15 @@ export class AuditLog implements Audit {
     if (count > 0) this.#options.writeChange(this.#line({ event: 'lost', count }))
   }
 
-  #merge ({ events, countsByClient }: Repeats, client: string, fields: Fields): void {
+  #keepsDetail (key: string): boolean {
+    const count = this.#detailed.counts.get(key) ?? 0
+    if (count === detailedMax || this.#detailed.total === distinctMax) return false
+    this.#detailed.counts.set(key, count + 1)
+    this.#detailed.total++
+    return true
+  }
+
+  #merge ({ events, countsByClient, list }: Repeats, client: string, fields: Fields): void {
     const key = JSON.stringify(fields)
     const known = events.get(key)
     const ofClient = countsByClient.get(client) ?? 0
@@ -138,15 +165,15 @@ export class AuditLog implements Audit {
     else {
       events.set(key, { fields, count: 0 })
       countsByClient.set(client, ofClient + 1)
-      this.#options.writeOther(this.#line(fields))
+      this.#options.writeOther(this.#line(fields, list))
     }
   }
 
-  #line (fields: Readonly<Record<string, string | number | undefined>>): string {
+  #line (fields: Readonly<Record<string, string | number | undefined>>, list = String(fields.event)): string {
     const { wallMs, source } = this.#options
     const line = JSON.stringify({ time: new Date(wallMs()).toISOString(), ...source, ...fields })
-    const recent = this.#recent.get(String(fields.event)) ?? []
-    this.#recent.set(String(fields.event), recent)
+    const recent = this.#recent.get(list) ?? []
+    this.#recent.set(list, recent)
     if (recent.push(line) > recentMax) recent.shift()
     return `${line}\n`
   }

@@ -41,6 +41,8 @@ export interface Change {
   readonly detail?: string | undefined
   /** The name of the error, if the change failed. */
   readonly failure?: string | undefined
+  /** Whether applications too make such changes, at any rate. The log then only counts most of them. */
+  readonly isRoutine?: boolean | undefined
 }
 
 /** A connection that the mode `migrate` accepts and `on` would reject. */

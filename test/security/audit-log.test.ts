@@ -9,7 +9,8 @@ import type { ReactorInit } from '../../src/broker/actor-specs.ts'
 import { openAudit } from '../../src/broker/open-audit.ts'
 import type { ThreadIndex } from '../../src/base/domain/ids.ts'
 import { findingsMax, sumFindings } from '../../src/security/audit-findings.ts'
-import { AuditLog, distinctMax } from '../../src/security/audit-log.ts'
+import { AuditLog, detailedMax, distinctMax } from '../../src/security/audit-log.ts'
+import { SecurityFiles } from '../../src/security/security-files.ts'
 
 const alice = { principal: 'User:alice', host: '10.0.0.1', listener: 'default' }
 const denial = { api: 'fetch', operation: 'Read', resource: 'Topic:orders', isEnforced: true }
@@ -33,8 +34,12 @@ function inMemory () {
 function onDisk (logDir: string) {
   const config = brokerConfig({ logDir })
   const init = { config, logger: loggerOptions(config), metrics: createMetrics(2) } as ReactorInit
-  const opened = openAudit({ init, thread: 0 as ThreadIndex }, { clock: systemClock, every: () => () => {} })
-  return { ...opened, lost: () => new MetricRow(init.metrics, 1).at(metrics.auditLost) }
+  const securityFiles = new SecurityFiles()
+  const opened = openAudit(
+    { init, thread: 0 as ThreadIndex },
+    { clock: systemClock, every: () => () => {}, securityFiles }
+  )
+  return { ...opened, securityFiles, lost: () => new MetricRow(init.metrics, 1).at(metrics.auditLost) }
 }
 
 t.test('the first event is written at once, and its repeats as one line', async t => {
@@ -136,4 +141,28 @@ t.test('a full disk loses lines and counts them', { skip: !existsSync('/dev/full
   audit.denial(alice, denial)
   await close()
   t.equal(lost(), 2)
+})
+
+t.test('a flood of routine changes is counted, and displaces no other change', async t => {
+  const { audit, seen, lines } = inMemory()
+  audit.change(alice, change)
+  for (let period = 0; period < 30; period++) {
+    lines()
+    for (let id = 0; id < 100; id++) {
+      audit.change(alice, { api: 'jobCancel', resource: 'Topic::tube:mail', detail: `job ${id}`, isRoutine: true })
+    }
+    audit.endPeriod()
+  }
+  const written = lines()
+  t.same([written.length, written[1].detail, seen.lost], [detailedMax + 2, 'job 1', 0])
+  t.equal(written.reduce((sum, { count = 1 }) => sum + count, 0), 100)
+  t.match(audit.recent('change').join(), /deleteTopics.*jobCancel/)
+})
+
+t.test("the administrator's new password is a change", async t => {
+  const { audit, securityFiles, close } = onDisk(t.testdir())
+  securityFiles.update({ adminVerifiers: ['the verifier'] })
+  await close()
+  t.match(audit.recent!('change'), { length: 1, 0: '"resource":"User:admin"' })
+  t.notMatch(audit.recent!('change')[0], 'verifier')
 })

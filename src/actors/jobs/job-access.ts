@@ -13,6 +13,8 @@ export interface TubeRights {
   allows(caller: JobCaller, api: string, operation: Operation, tube: string): boolean
   /** As {@link allows}, without an audit line, for tubes that the client has not asked for. */
   shows(caller: JobCaller, operation: Operation, tube: string): boolean
+  /** Records a change in the audit log. */
+  changed?(caller: JobCaller, api: string, tube: string, detail: string): void
 }
 
 /** Everything is allowed if the request has no caller, or if this broker's security is off. */
@@ -33,6 +35,10 @@ export class JobAccess {
 
   shows ({ caller }: FromClient, operation: Operation, tube: string): boolean {
     return caller === undefined || this.#rights?.shows(caller, operation, tube) !== false
+  }
+
+  changed ({ caller }: FromClient, api: string, tube: string, detail: string): void {
+    if (caller !== undefined) this.#rights?.changed?.(caller, api, tube, detail)
   }
 }
 

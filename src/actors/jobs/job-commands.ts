@@ -25,6 +25,8 @@ export interface JobCommandsOptions extends JobParts {
   readonly processDue: (out: Outbox) => void
 }
 
+const verbs = { deleted: 'delete', ready: 'kick', buried: 'bury' } as const
+
 export class JobCommands {
   readonly #options: JobCommandsOptions
 
@@ -40,7 +42,18 @@ export class JobCommands {
     const isFree = row !== -1 && (rows.state(row) === RowState.job || rows.state(row) === RowState.buried)
     if (isFree && !replica.canAppend) return responses.fail(request, out)
     responses.open.delete(request)
-    claims.takeOne(request, isFree ? row : -1, out)
+    claims.takeOne(request, isFree && this.#mayTake(request, row) ? row : -1, out)
+  }
+
+  /** Reserving a job that is buried, delayed or paused has the effect of a kick, so it needs the same right. */
+  #mayTake (request: ClaimJob, row: number): boolean {
+    const { rows, tubes, access } = this.#options
+    if (request.caller === undefined || !tubes().canTake(row)) return true
+    const tube = rows().jobs!.tube(row)
+    if (!tubes().isKickable(row) && tubes().find(tube)!.pause === -1) return true
+    if (!access.allows(request, 'jobReserve', Operation.Alter, tube)) return false
+    access.changed(request, 'jobReserve', tube, `reserve job ${request.id}, which is buried, delayed or paused`)
+    return true
   }
 
   finish (request: FinishJob, out: Outbox): void {
@@ -76,7 +89,14 @@ export class JobCommands {
       : to !== 'ready' || tubes().isKickable(row)
     if (!isAllowed) return responses.done(request, false, out)
     if (!replica.canAppend) return responses.fail(request, out)
-    const committed = (): void => responses.done(request, true, out)
+    // A worker's completions and releases are its ordinary work, which the audit log leaves out.
+    const auditedTube = token === 0 || to === 'buried' ? rows.jobs!.tube(row) : undefined
+    const committed = (): void => {
+      if (auditedTube !== undefined) {
+        this.#options.access.changed(request, 'jobFinish', auditedTube, `${verbs[to]} job ${id}`)
+      }
+      responses.done(request, true, out)
+    }
     receipts.cover(request, () => {
       if (to === 'deleted') changes.delete(row, request, committed)
       else changes.move(row, request, committed)

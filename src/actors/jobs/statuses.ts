@@ -81,7 +81,7 @@ export class Statuses {
   mayRead (request: StatusRequest, tube: string): boolean {
     return this.#options.access.allows(
       request,
-      request.kind === 'wait-jobs' ? 'jobWait' : 'jobFind',
+      request.kind === 'list-children' ? 'jobChildren' : 'jobWait',
       Operation.Read,
       tube
     )

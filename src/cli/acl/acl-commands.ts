@@ -24,7 +24,7 @@ import {
   type WholeAcl
 } from './acl-flags.ts'
 import { aclsAsText, resourceAsText, sorted } from './acl-view.ts'
-import { sharedAcls } from './roles.ts'
+import { overlappingIds, sharedAcls } from './roles.ts'
 
 export async function grant ({ cluster }: Session, flags: AclFlags): Promise<void> {
   const principal = requirePrincipal(flags)
@@ -34,6 +34,13 @@ export async function grant ({ cluster }: Session, flags: AclFlags): Promise<voi
   await admin.createAcls(acls)
   printChange(flags, 'created', acls)
   await noteUnknownUser(admin, principal.slice(principal.indexOf(':') + 1))
+  if (!acls.some(({ resourceType }) => resourceType === 'TransactionalId')) return
+  for (const other of overlappingIds(acls, await list(admin, {}))) {
+    printNote(
+      `${other.principal} has the transactional ids ${other.resourceName}*, which overlap with these, so one user ` +
+        "can abort the other's transactions; rename the group or the user"
+    )
+  }
 }
 
 export async function revoke ({ cluster, config }: Session, flags: AclFlags): Promise<void> {

@@ -10,6 +10,7 @@ export const roles: Readonly<Record<Role, string>> = {
   'retrying-consumer': 'consumes, and also creates and uses retry and dead-letter topics',
   redrive: 'lists, redrives and drops the dead letters of a --topic and --group',
   worker: 'reserves, finishes and puts the jobs of a --tube',
+  submitter: 'puts jobs into a --tube, waits for their results, and cancels or deletes them',
   monitor: 'reads metrics, settings, offsets and lag, but no messages'
 }
 

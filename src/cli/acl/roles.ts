@@ -7,7 +7,7 @@ import { generatedIdPrefix } from '../../client/transactions/transactional-id.ts
 import { userNameProblem } from '../../security/caller.ts'
 import { CliError, exitCode } from '../failure.ts'
 
-export type Role = 'producer' | 'consumer' | 'retrying-consumer' | 'redrive' | 'worker' | 'monitor'
+export type Role = 'producer' | 'consumer' | 'retrying-consumer' | 'redrive' | 'worker' | 'submitter' | 'monitor'
 
 /** The resources that an ACL applies to. */
 export type Pattern = Pick<Required<Acl>, 'resourceType' | 'resourceName' | 'patternType'>
@@ -39,6 +39,7 @@ const usage: Readonly<Record<Role, { needs: readonly ResourceFlag[][], accepts: 
   'retrying-consumer': { needs: [['topic'], ['group']], accepts: ['transactionalId', 'deadLetterSuffix'] },
   redrive: { needs: [['topic'], ['group']], accepts: ['deadLetterSuffix'] },
   worker: { needs: [['tube']], accepts: [] },
+  submitter: { needs: [['tube']], accepts: [] },
   monitor: { needs: [], accepts: [] }
 }
 
@@ -102,6 +103,8 @@ export function aclsOfRole (role: Role, resources: RoleResources): Acl[] {
       ])
     case 'worker':
       return allow(tubes, 'Read', 'Write')
+    case 'submitter':
+      return allow(tubes, 'Read', 'Write', 'Delete')
     case 'monitor':
       return [
         ...allow([clusterPattern, literal('Topic', wildcard)], 'Describe', 'DescribeConfigs'),
@@ -147,5 +150,27 @@ export function sharedAcls (ofRole: readonly Acl[], left: readonly Acl[]): Acl[]
         onTopics.some(other => other.resourceName === acl.resourceName && other.patternType === acl.patternType)
       : stillWorks &&
         (groups.includes(acl) || (acl.resourceType === 'TransactionalId' && acl.patternType === 'prefixed'))
+  )
+}
+
+/**
+ * Returns the ACLs of other principals whose prefixes of transactional ids overlap with the granted ones, as those of
+ * the groups `billing` and `billing/eu` and of a user `billing` do. The members of one group share theirs on purpose.
+ */
+export function overlappingIds<Stored extends Acl> (granted: readonly Acl[], all: readonly Stored[]): Stored[] {
+  const isPrefix = ({ resourceType, patternType, operation, permission }: Acl): boolean =>
+    resourceType === 'TransactionalId' && patternType === 'prefixed' && operation === 'Write' && permission !== 'deny'
+  const isOfGroup = ({ principal, resourceName }: Acl): boolean =>
+    [...granted, ...all].some(acl =>
+      acl.resourceType === 'Group' && acl.principal === principal &&
+      generatedIdPrefix(acl.resourceName) === resourceName
+    )
+  const overlap = (a: Acl, b: Acl): boolean =>
+    a.resourceName === b.resourceName
+      ? isOfGroup(a) !== isOfGroup(b)
+      : a.resourceName.startsWith(b.resourceName) || b.resourceName.startsWith(a.resourceName)
+  const own = granted.filter(isPrefix)
+  return all.filter(other =>
+    isPrefix(other) && own.some(acl => acl.principal !== other.principal && overlap(acl, other))
   )
 }

@@ -110,6 +110,11 @@ export class RingMQError extends Error {
     this.canRetry = canRetry
   }
 
+  /** Whether the brokers have denied the call for lack of a right, also if `code` is `STORAGE_FAILED`. */
+  get isDenied (): boolean {
+    return this.code.endsWith('_AUTHORIZATION_FAILED') || (this.cause instanceof RingMQError && this.cause.isDenied)
+  }
+
   /** An alias of `canRetry`, under the name that Kafka clients use. */
   get retriable (): boolean {
     return this.canRetry

@@ -47,13 +47,13 @@ export function admit (
   if (listener.tls === 'required' && !caller.isTls) rejection = 'the listener requires TLS'
   else if (listener.login === 'required' && caller.mechanism === 'none') {
     rejection = 'the listener requires a client certificate; give the client one, or the listener a fixed principal'
-    audit.login(caller, { mechanism: 'none', failure: 'the client has no usable certificate' })
   } else if (!logins.isReady && caller.principal !== adminPrincipal) {
     rejection = 'the broker has not reached the controller since its start'
   }
   const admitted = rejection ?? parts.quotas?.open(connection.remote, resume)
   const throttle = typeof admitted === 'string' ? undefined : admitted
   rejection = typeof admitted === 'string' ? admitted : throttle?.logIn(caller.principal)
+  if (rejection !== undefined) audit.login(caller, { mechanism: caller.mechanism, failure: rejection })
   const ends = insecureKinds(caller, listener).map(kind => audit.insecure({ kind, ...caller }))
   return {
     caller,

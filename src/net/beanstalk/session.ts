@@ -30,6 +30,8 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   #hasEnded = false
   /** Whether further input from the client is ignored. */
   #ignoresInput: boolean
+  /** Whether the client has asked for a job under a quota. From then on, its responses count as consumed. */
+  #reads = false
 
   /**
    * @param admission  undefined if security is off
@@ -91,6 +93,11 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     if (throttle?.select('') !== true) return this.#client.takeLine(this.#line.reset(bytes, start, end))
     // The protocol cannot announce a throttle, so the command just waits.
     if (isPut(bytes, start)) throttle.holdIfExhausted('producer_byte_rate')
+    else if (isRead(bytes, start)) {
+      this.#reads = true
+      throttle.holdRead()
+      throttle.holdIfExhausted('consumer_byte_rate')
+    }
     if (!throttle.admits()) return false
     const startedMs = throttle.beginWork()
     const isTaken = this.#client.takeLine(this.#line.reset(bytes, start, end))
@@ -168,6 +175,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.#isDirty = false
     const { text } = this.#client
     if (text.size > 0) {
+      if (this.#reads) this.#admission!.throttle!.chargeRead(text.size)
       const hasLeft = this.connection.send(text.take(), this)
       if (!hasLeft) this.#unsent++
       text.taken(hasLeft)
@@ -190,6 +198,10 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
 
 /** No other command begins with "pu". */
 const isPut = (bytes: Uint8Array, start: number): boolean => bytes[start] === 112 && bytes[start + 1] === 117
+
+/** Only the peeks begin with "pe", and only the reserves with "res". */
+const isRead = (bytes: Uint8Array, start: number): boolean =>
+  bytes[start + 1] === 101 && (bytes[start] === 112 || (bytes[start] === 114 && bytes[start + 2] === 115))
 
 /** Matches the start of an HTTP request line, or of the `Host` header that every HTTP client sends. */
 const httpLine = /^(?:[A-Z]+ (?:\/|\S+ HTTP\/\d)|[Hh][Oo][Ss][Tt]:)/

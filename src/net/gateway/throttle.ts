@@ -26,7 +26,7 @@ export interface ThrottleHost {
 export const throttleMsMax = 30_000
 /** Kafka's bound. Even a tiny `request_percentage` then leaves an administrator a way to remove it. */
 const workThrottleMsMax = 1000
-/** A connection that waits for a deep debt checks this often, so that it notices a raised quota. */
+/** A connection that waits checks this often, so that it notices a raised quota. */
 const recheckMs = 1000
 
 export class Throttle {
@@ -40,6 +40,8 @@ export class Throttle {
   #limits: ReadonlyMap<QuotaName, Limit> = new Map()
   /** The monotonic time at which the throttle ends, or 0 if there is none. */
   #untilMs = 0
+  /** The same for the next read of a worker; see {@link chargeRead}. */
+  #readAtMs = 0
   #cancelTimer: (() => void) | undefined
   /** The exhausted quota that the connection waits for. */
   #hold: { readonly name: QuotaName, readonly sinceMs: number } | undefined
@@ -77,9 +79,11 @@ export class Throttle {
   select (clientId: string): boolean {
     const { revision, stored } = this.#host
     if (this.#principal !== undefined && (revision !== this.#revision || clientId !== this.#clientId)) {
+      const hasChanged = this.#revision !== -1 && revision !== this.#revision
       this.#revision = revision
       this.#clientId = clientId
       this.#limits = clientLimits(stored, { user: this.#principal.slice(principalOf('').length), clientId })
+      if (hasChanged) this.#shorten()
     }
     return this.#limits.size > 0
   }
@@ -93,7 +97,7 @@ export class Throttle {
   admits (): boolean {
     const { remainingMs } = this
     if (remainingMs > 0) {
-      this.#cancelTimer ??= this.#host.later(remainingMs, () => {
+      this.#cancelTimer ??= this.#host.later(Math.min(remainingMs, recheckMs), () => {
         this.#cancelTimer = undefined
         this.#resume()
       })
@@ -104,6 +108,7 @@ export class Throttle {
   /** The whole milliseconds until the throttle ends. */
   get remainingMs (): number {
     if (this.#untilMs === 0) return 0
+    this.select(this.#clientId)
     const remainingMs = Math.max(0, Math.ceil(this.#untilMs - this.#host.nowMs()))
     if (remainingMs === 0) this.#untilMs = 0
     return Math.min(remainingMs, throttleMsMax)
@@ -118,6 +123,22 @@ export class Throttle {
   /** Charges a quota, and throttles the connection if that leaves a debt. */
   charge (name: QuotaName, amount: number): void {
     this.#throttle(name, this.spend(name, amount))
+  }
+
+  /**
+   * Charges the consume rate for jobs or check-backs. Only the next such read waits for the debt, because the client
+   * must be able to finish in time what it has received.
+   */
+  chargeRead (bytes: number): void {
+    const debtMs = this.spend('consumer_byte_rate', bytes)
+    if (debtMs > 0) this.#readAtMs = this.#host.nowMs() + debtMs
+  }
+
+  /** Throttles the connection before such a read, if the last one has left a debt. */
+  holdRead (): void {
+    if (this.#readAtMs === 0) return
+    this.#throttle('consumer_byte_rate', Math.max(0, this.#readAtMs - this.#host.nowMs()))
+    this.#readAtMs = 0
   }
 
   /**
@@ -155,6 +176,13 @@ export class Throttle {
     this.#cancelTimer?.()
     for (const key of this.#counted) this.#host.removeConnection(key)
     this.#counted = []
+  }
+
+  /** Keeps a throttle from outlasting a quota that was raised or removed. */
+  #shorten (): void {
+    const paidAtMs = this.#host.nowMs() + Math.max(0, ...this.#limits.keys().map(name => this.spend(name, 0)))
+    this.#untilMs = Math.min(this.#untilMs, paidAtMs)
+    this.#readAtMs = Math.min(this.#readAtMs, paidAtMs)
   }
 
   #throttle (name: QuotaName, durationMs: number): void {

@@ -22,8 +22,8 @@ const stalledMsMax = 60_000
 export interface HttpClient {
   readonly connection: Connection
   readonly listener: ListenerConfig
-  /** Names the client, and ends its time limit for a login. Absent if the broker has no capacity for the client. */
-  readonly admit?: ((caller: Caller) => void) | undefined
+  /** Names the client, and ends its time limit for a login. Returns whether the broker has capacity for it. */
+  readonly admit?: ((caller: Caller) => boolean) | undefined
 }
 
 export interface HttpExchange {

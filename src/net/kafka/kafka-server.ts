@@ -19,7 +19,7 @@ import { advertise, apis } from '../../protocol/apis.ts'
 import { readRequest, readRequestHeader, type RequestHeader } from '../../protocol/frame.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
-import type { Caller } from '../../security/caller.ts'
+import { adminPrincipal, type Caller } from '../../security/caller.ts'
 import type { PreparedHandle } from '../client-socket.ts'
 import type { Connection } from '../connection.ts'
 import type { ConnectedClient } from '../gateway/client-reports.ts'
@@ -39,9 +39,9 @@ export type KafkaServerOptions = RequestOptions & ConnectionOptions
 export interface HttpPort {
   /**
    * Serves the connection as HTTP from its first bytes on.
-   * @param admit  called before a request for the console is served; absent for a connection above the limit
+   * @param admit  called before a request for the console is served; returns whether the connection limits allow it
    */
-  serve(connection: Connection, first: Uint8Array, listener: ListenerConfig, admit?: (caller: Caller) => void): void
+  serve(connection: Connection, first: Uint8Array, listener: ListenerConfig, admit: (caller: Caller) => boolean): void
 }
 
 export class KafkaServer implements ProtocolServer, SessionHost, RequestContext {
@@ -144,12 +144,13 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   }
 
   handleHttp (session: Session, first: Uint8Array): void {
-    const admit = (caller: Caller): void => {
+    const admit = (caller: Caller): boolean => {
       session.caller = caller
       session.login?.endDeadline()
+      return caller.principal === adminPrincipal || !this.connections.isSurplus(session)
     }
     const { connection, listener } = session
-    this.#http.serve(connection, first, listener, this.connections.isSurplus(session) ? undefined : admit)
+    this.#http.serve(connection, first, listener, admit)
   }
 
   // ---- requests

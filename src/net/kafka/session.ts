@@ -286,13 +286,21 @@ export class Session implements ConnectionOwner, Flushable, Waiter {
   }
 }
 
+/** The resources that a long poll waits for. A tube counts as a topic, as in ACLs. */
+export interface Polled {
+  readonly topics: ReadonlyArray<{ readonly name: string, readonly topicId?: string }>
+  readonly producerGroup?: string
+}
+
 /** The handler's state for an exchange that lends memory to its response or waits for actors. */
 export interface Work extends Lender {
   /** Called when the client disconnects before the response is ready, so that any waiting can stop. */
   abandoned(): void
   /** Called when the broker is stopping: a request that is only waiting must respond now. */
   stopWaiting?(): void
-  /** Called when the client's rights may have changed: a long poll must respond with what it has. */
+  /** Called on a long poll when the ACLs have changed. */
+  polled?(): Polled
+  /** Called when the client has lost a right on what it polls: the poll must respond with what it has. */
   interrupt?(): void
 }
 

@@ -1,10 +1,12 @@
 /**
  * Connections above the limit. They may still send an HTTP request, because health checks matter most when a broker is
- * full. The first Kafka request closes such a connection. When there are too many, the oldest one that has sent nothing
- * is closed.
+ * full. With security they may also log in, because the administrator must be able to lift a limit, and the login
+ * closes those of other users. Without it, the first Kafka request does. When there are too many, the oldest one that
+ * is not being served is closed.
  */
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { adminPrincipal } from '../../security/caller.ts'
 import type { Session, SessionHost } from './session.ts'
 
 /** Rejected connections are logged at most this often. */
@@ -20,8 +22,8 @@ export interface SurplusOptions {
 
 export class SurplusConnections implements SessionHost {
   readonly #options: SurplusOptions
-  readonly #silent = new Set<Session>()
-  readonly #http = new Set<Session>()
+  readonly #waiting = new Set<Session>()
+  readonly #served = new Set<Session>()
   #loggedAt = -Infinity
   #unlogged = 0
 
@@ -30,11 +32,11 @@ export class SurplusConnections implements SessionHost {
   }
 
   get count (): number {
-    return this.#silent.size + this.#http.size
+    return this.#waiting.size + this.#served.size
   }
 
   has (session: Session): boolean {
-    return this.#silent.has(session) || this.#http.has(session)
+    return this.#waiting.has(session) || this.#served.has(session)
   }
 
   /** @param reason  why the client is not served, for the log */
@@ -47,25 +49,32 @@ export class SurplusConnections implements SessionHost {
       this.#loggedAt = nowMs
       this.#unlogged = 0
     }
-    this.#silent.add(session)
-    const [oldest] = this.#silent
+    this.#waiting.add(session)
+    const [oldest] = this.#waiting
     if (this.count > countMax) oldest!.connection.destroy('')
   }
 
-  handleFrame (session: Session): boolean {
-    session.connection.destroy('')
-    return false
+  handleFrame (session: Session, bytes: Uint8Array, start: number, end: number): boolean {
+    if (session.login === undefined) {
+      session.connection.destroy('')
+      return false
+    }
+    if (session.caller.principal === adminPrincipal) this.#serve(session)
+    return this.#options.host.handleFrame(session, bytes, start, end)
   }
 
   handleHttp (session: Session, first: Uint8Array): void {
-    this.#silent.delete(session)
-    this.#http.add(session)
+    this.#serve(session)
     this.#options.host.handleHttp(session, first)
   }
 
   handleClosed (session: Session): void {
-    this.#silent.delete(session)
-    this.#http.delete(session)
+    this.#waiting.delete(session)
+    this.#served.delete(session)
     this.#options.host.handleClosed(session)
+  }
+
+  #serve (session: Session): void {
+    if (this.#waiting.delete(session)) this.#served.add(session)
   }
 }

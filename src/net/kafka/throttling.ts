@@ -37,7 +37,11 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
 ): boolean {
   const throttle = exchange.session.throttle!
   const isProducing = producing.has(exchange.api)
-  const quota = isProducing ? 'producer_byte_rate' : asksForContent(exchange.api, request) && 'consumer_byte_rate'
+  const isTaking = takesWork(exchange.api, request)
+  if (isTaking) throttle.holdRead()
+  if (isTaking && !throttle.admits()) return false
+  const isReading = isTaking || asksForContent(exchange.api, request)
+  const quota = isProducing ? 'producer_byte_rate' : isReading && 'consumer_byte_rate'
   if (quota && throttle.holdIfExhausted(quota) && !throttle.admits()) {
     // The client has timed out by now, which a paused socket does not show. Each of its retries would leave another
     // request that holds memory, and that is later stored and charged after the client has given up.
@@ -66,6 +70,8 @@ export function throttleResponse (throttle: Throttle, exchange: Throttled): void
     const bytes = consumedBytes(exchange)
     // A consumer that has reached the end must not wait for the debt of others.
     if (bytes > 0) throttle.charge('consumer_byte_rate', bytes)
+    const taken = takenBytes(exchange)
+    if (taken > 0) throttle.chargeRead(taken)
   }
   const throttleTimeMs = throttle.remainingMs
   // Handlers may share a response among exchanges, so it is copied.
@@ -95,6 +101,28 @@ function consumedBytes ({ api, response }: Throttled): number {
     const { template } = response as ResponseOf<typeof apis.scheduleControl>
     bytes = template?.value?.length ?? 0
     for (const { body } of template?.descendants ?? []) bytes += body.length
+  }
+  return bytes
+}
+
+/** Whether a request reads jobs, their results or check-backs, which the client must then act on in time. */
+function takesWork (api: AnyApi, request: unknown): boolean {
+  if (api === apis.jobReserve) return !(request as RequestOf<typeof apis.jobReserve>).endsWait
+  return api === apis.jobWait || api === apis.jobChildren || api === apis.halfCheck
+}
+
+function takenBytes ({ api, response }: Throttled): number {
+  let bytes = 0
+  if (api === apis.jobReserve) {
+    for (const { body } of (response as ResponseOf<typeof apis.jobReserve>).jobs ?? []) bytes += body.length
+  } else if (api === apis.jobWait || api === apis.jobChildren) {
+    for (const { result, progress } of (response as ResponseOf<typeof apis.jobWait>).jobs ?? []) {
+      bytes += (result?.length ?? 0) + (progress?.length ?? 0)
+    }
+  } else if (api === apis.halfCheck) {
+    for (const { partitions } of (response as ResponseOf<typeof apis.halfCheck>).topics) {
+      for (const { records } of partitions) bytes += records?.length ?? 0
+    }
   }
   return bytes
 }

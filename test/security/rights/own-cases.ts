@@ -59,7 +59,7 @@ const orderedCases = [
     'the whole table': { needs: ['Topic Describe'], request: ({ name }) => ({ name, slots: [] }) }
   }),
   ...casesOf('orderedRelease', {
-    'a report': { needs: ['Topic Alter', 'Cluster Describe'], request: ({ name }) => ({ name, step: 1 }) }
+    'a report': { needs: ['Topic Alter', 'Topic Read', 'Cluster Describe'], request: ({ name }) => ({ name, step: 1 }) }
   }),
   ...casesOf('orderedProduce', {
     'a group': {
@@ -101,7 +101,12 @@ const jobCases = [
   }),
   ...casesOf('jobReserve', {
     'from a tube': { needs: ['Tube Read'], request: ({ name }) => ({ tubes: [`${name}-empty`], token: 1 }) },
-    'by id': { needs: ['Tube Read'], prepare, request: ({ jobId }) => ({ id: jobId, token: jobId! }), shows: findsJob }
+    'a delayed job by id': {
+      needs: ['Tube Read', 'Tube Alter'],
+      prepare,
+      request: ({ jobId }) => ({ id: jobId, token: jobId! }),
+      shows: findsJob
+    }
   }),
   ...casesOf('jobFinish', {
     delete: {

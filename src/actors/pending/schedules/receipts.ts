@@ -17,7 +17,7 @@ const marginMs = 60_000
 const timeoutMsMax = 24 * 3_600_000
 const noBytes = new Uint8Array(0)
 
-const keyOf = ({ sender, sequence }: ScheduleRetry): string => `${sender.slice(0, 32)} ${sequence}`
+const keyOf = ({ sender, sequence }: ScheduleRetry): string => `${sender.slice(0, 48)} ${sequence}`
 
 export class Receipts {
   readonly #parts: ScheduleParts

@@ -47,15 +47,12 @@ export class ConsoleGate {
   }
 
   #check (
-    { request: { headers }, stream: { client: { connection, listener, admit } } }: HttpExchange
+    { request: { headers }, stream: { client: { connection, listener } } }: HttpExchange
   ): Problem | undefined {
     const { featureLevel } = this.#parts.metadata.cluster
     const { isTls } = connection.channel
     if (listener.tls === 'required' && !isTls) {
       return { status: 403, detail: 'this port serves only /health and /ready without TLS; use https' }
-    }
-    if (admit === undefined) {
-      return { status: 503, detail: 'the broker has too many connections; its log names the limit' }
     }
     if (featureLevel < consoleLevel) {
       return {
@@ -116,7 +113,9 @@ export class ConsoleGate {
     const isProven = caller.mechanism !== 'none' && caller.mechanism !== 'listener'
     const problem = isProven ? undefined : this.#hostProblem(exchange)
     if (problem !== undefined || stream.destroyed) return problem
-    stream.client.admit!(caller)
+    if (!stream.client.admit!(caller)) {
+      return { status: 503, detail: 'the broker has too many connections; its log names the limit' }
+    }
     const fail = this.#forwarder.forward(exchange, { caller, hasCookie, broker, dialAt })
     if (logins !== undefined) {
       response.once('close', logins.watch(login, () => fail({ status: 401, detail: 'the login has ended' })))

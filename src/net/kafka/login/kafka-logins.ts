@@ -11,7 +11,7 @@ export interface KafkaLoginOptions extends Omit<SaslParts, 'strangers' | 'memory
 }
 
 export class KafkaLogins {
-  readonly #parts: SaslParts
+  readonly #parts: SaslParts & { readonly strangers: Strangers }
 
   constructor ({ requestMemoryBytes, limits, ...parts }: KafkaLoginOptions) {
     const strangers = new Strangers(limits, parts.gateway, parts.metrics)
@@ -29,9 +29,13 @@ export class KafkaLogins {
     return session
   }
 
-  /** As {@link open}, for a connection above the thread's limit, which never gets as far as a login. */
+  /** As {@link open}, for a connection above a limit, on which only the administrator can log in. */
   openSurplus (create: (memory: FrameMemory) => Session): Session {
-    const session = create(this.#parts.memory.strangers)
+    const memory = new ConnectionMemory(this.#parts.memory.strangers)
+    const session = create(memory)
+    // These connections have their own bound, and closing one would not make room for another client.
+    const strangers = { add: () => () => {} }
+    session.login = new SaslLogin(session, memory, { ...this.#parts, strangers, isSurplus: true })
     session.connection.limitFrames(messageBytesMax)
     return session
   }

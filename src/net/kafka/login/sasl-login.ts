@@ -43,7 +43,9 @@ type Answer = Exclude<SaslStep, { kind: 'unavailable' }>
 export interface SaslParts {
   readonly logins: Logins
   readonly gateway: Gateway
-  readonly strangers: Strangers
+  readonly strangers: Pick<Strangers, 'add'>
+  /** Whether the connection is above the limit of the thread, or above a quota of its address. */
+  readonly isSurplus?: boolean
   readonly memory: RequestMemory
   readonly clock: Clock
   readonly metrics: MetricRow
@@ -109,6 +111,7 @@ export class SaslLogin implements SessionLogin {
     }
     if (key === apiVersions.key) return undefined
     if (this.#implied === undefined || this.#conversation !== undefined) {
+      this.#parts.gateway.audit.login(this.#session.caller, { mechanism: 'none', failure: 'a request without a login' })
       return this.#close('the client did not log in; configure SASL in it (security.protocol=SASL_SSL)')
     }
     if (!this.#parts.logins.isReady && this.#implied.principal !== adminPrincipal) {
@@ -242,7 +245,6 @@ export class SaslLogin implements SessionLogin {
     if (this.#isLoggedIn) return
     this.#leaveStrangers?.()
     this.#leaveStrangers = undefined
-    this.#session.connection.limitFrames()
     this.#lendAs(caller)
     this.#admit(caller)
   }
@@ -266,9 +268,15 @@ export class SaslLogin implements SessionLogin {
       this.#cleanups.defer(audit.insecure({ kind: 'plaintext-client', ...where }))
     }
     if (caller.mechanism === 'none') this.#cleanups.defer(audit.insecure({ kind: 'anonymous-client', ...where }))
-    const rejection = throttle?.logIn(caller.principal)
-    if (rejection !== undefined) connection.destroy(rejection)
-    return rejection === undefined
+    const failure = this.#parts.isSurplus === true && caller.principal !== adminPrincipal
+      ? 'the broker or the address has too many connections'
+      : throttle?.logIn(caller.principal)
+    if (failure === undefined) connection.limitFrames()
+    else {
+      audit.login(caller, { mechanism: caller.mechanism, failure })
+      connection.destroy(failure)
+    }
+    return failure === undefined
   }
 
   #close (reason: string): false {

@@ -16,7 +16,7 @@ import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { halfCheck } from '../../../protocol/apis/half-check.ts'
 import type { Reply, TimerId, Undeliverable } from '../../../runtime/actor.ts'
 import { noPartition, openPartition } from '../../gateway/metadata-cache.ts'
-import type { Exchange, Work } from '../session.ts'
+import type { Exchange, Polled, Work } from '../session.ts'
 import type { TimeWaiter } from '../../gateway/gateway.ts'
 import type { Requester } from '../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../request-context.ts'
@@ -141,6 +141,10 @@ class HalfCheckRequest implements Requester, TimeWaiter, Work {
 
   stopWaiting (): void {
     this.timeUp()
+  }
+
+  polled (): Polled {
+    return { topics: this.#request.topics, producerGroup: this.#request.groupId }
   }
 
   interrupt (): void {

@@ -4,9 +4,10 @@
  * another connection, and releasing them would give them to a second worker.
  */
 import type { ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../../../actors/jobs/messages.ts'
+import { tubeResource } from '../../../base/domain/acl.ts'
 import type { ActorId } from '../../../base/domain/ids.ts'
 import type { RequestBody, Reply, Undeliverable } from '../../../runtime/actor.ts'
-import type { Exchange, Work } from '../session.ts'
+import type { Exchange, Polled, Work } from '../session.ts'
 import type { Requester } from '../../gateway/requests-in-flight.ts'
 import type { RequestContext } from '../request-context.ts'
 import { undeliverableCode } from './undeliverable.ts'
@@ -19,6 +20,7 @@ export class JobClaim implements Requester, Work {
   readonly #context: RequestContext
   readonly #target: ActorId
   readonly #key: ClaimKey
+  #tubes: readonly string[] | undefined
 
   /** @param target  the leader of the job queue */
   constructor (exchange: Exchange, context: RequestContext, target: ActorId, key: ClaimKey) {
@@ -30,6 +32,7 @@ export class JobClaim implements Requester, Work {
 
   ask (body: RequestBody<ClaimJobs | ClaimJob>, deadlineMs: number): void {
     this.#exchange.work = this
+    if (body.kind === 'claim-jobs') this.#tubes = body.tubes
     this.#context.gateway.request(this, 0, this.#target, body, 0, deadlineMs)
   }
 
@@ -46,6 +49,10 @@ export class JobClaim implements Requester, Work {
   /** Tells the leader to reply now, with the jobs that it has so far. */
   stopWaiting (): void {
     this.#context.gateway.tell<EndClaim>(this.#target, { kind: 'end-claim', ...this.#key })
+  }
+
+  polled (): Polled {
+    return { topics: this.#tubes?.map(tube => ({ name: tubeResource(tube) })) ?? [] }
   }
 
   /** The client polls again, and that request is checked against the new ACLs. */

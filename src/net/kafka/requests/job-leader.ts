@@ -12,6 +12,7 @@ import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
 import { askController, controllerDeadlineMs } from './ask-controller.ts'
 import { askOne } from './ask-one.ts'
+import { ownToken } from './own-token.ts'
 
 export const deadlineMs = 30_000
 export const waitMsMax = 60_000
@@ -107,8 +108,11 @@ export const hasControl = ({ metadata }: RequestContext): boolean => metadata.cl
 export const isValidRetry = (retry: RetryToken | null): boolean => retry === null || isRetryToken(retry)
 
 /** Drops a retry token while the cluster cannot store it, as an older broker would. */
-export const retryOf = (retry: RetryToken | null, context: RequestContext): RetryToken | undefined =>
-  retry !== null && hasControl(context) ? retry : undefined
+export const retryOf = (
+  retry: RetryToken | null,
+  exchange: Exchange,
+  context: RequestContext
+): RetryToken | undefined => retry !== null && hasControl(context) ? ownToken(retry, exchange) : undefined
 
 /** Copies borrowed bytes. Small copies come from the pool of Buffer, which is cheaper than an ArrayBuffer each. */
 export const copyOf = (bytes: Uint8Array): Uint8Array => Buffer.from(bytes)

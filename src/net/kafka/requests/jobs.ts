@@ -84,7 +84,7 @@ export function handleJobPut (
   return askLeader<JobsPut>(
     exchange,
     context,
-    { kind: 'put-jobs', jobs, retry: retryOf(retry, context) },
+    { kind: 'put-jobs', jobs, retry: retryOf(retry, exchange, context) },
     reply => reply
   )
 }
@@ -173,7 +173,7 @@ export function handleJobFinish (
               result: value ?? undefined,
               resultDropped,
               isLate,
-              retry: retryOf(retry, context),
+              retry: retryOf(retry, exchange, context),
               caller
             }
         }
@@ -203,7 +203,7 @@ export function handleJobCancel (
   return rejectsControl(exchange, context) || askLeader<JobCancelled>(exchange, context, {
     kind: 'cancel-job',
     id,
-    retry: retryOf(retry, context),
+    retry: retryOf(retry, exchange, context),
     caller: callerOf(exchange, context)
   }, reply => ({ ...reply, found: cancellations.indexOf(reply.found) }))
 }
@@ -268,7 +268,7 @@ export function handleJobTubes (
   }
   if (!isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if (isEndless && rejectsControl(exchange, context)) return true
-  const pause = { kind: 'pause-tube', tube, pauseMs, isEndless, retry: retryOf(retry, context) } as const
+  const pause = { kind: 'pause-tube', tube, pauseMs, isEndless, retry: retryOf(retry, exchange, context) } as const
   return askLeader<JobDone>(exchange, context, pause, ({ errorCode, errorMessage, isDone }) => ({
     errorMessage,
     errorCode: errorCode === ErrorCode.NONE && !isDone ? ErrorCode.RESOURCE_NOT_FOUND : errorCode
@@ -286,7 +286,7 @@ export function handleJobLimits (
     askLeader<JobDone>(
       exchange,
       context,
-      { kind: 'set-limits', tube, limits, retry: retryOf(retry, context) },
+      { kind: 'set-limits', tube, limits, retry: retryOf(retry, exchange, context) },
       reply => reply
     )
 }

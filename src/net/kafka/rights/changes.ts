@@ -4,7 +4,7 @@ import { ErrorCode, errorName } from '../../../base/domain/error-code.ts'
 import type { ApiName } from '../../../protocol/apis.ts'
 import type { RequestContext } from '../request-context.ts'
 import { mergedBy } from '../requests/distinct.ts'
-import type { Resource } from './needs.ts'
+import { type NamedTopic, type Resource, topic } from './needs.ts'
 import type { Request, Response, Rule } from './rule.ts'
 
 export interface Change {
@@ -12,17 +12,31 @@ export interface Change {
   readonly name: string
   readonly resource: string
   readonly detail?: string | undefined
+  readonly isRoutine?: boolean
 }
 
 /** A row of a response. */
 interface Outcome {
   readonly errorCode?: number | undefined
   readonly partitions?: readonly Outcome[] | undefined
+  readonly messages?: readonly Outcome[] | undefined
 }
 
 export function changeOf ({ type }: Resource<never>, name: string, detail?: string): Change {
   return { name, resource: resourceText(type, name), detail }
 }
+
+/** Marks a change that applications too make, at any rate. */
+export const routine = (change: Change): Change => ({ ...change, isRoutine: true })
+
+export const nameOrId = (subject: NamedTopic, context: RequestContext): string =>
+  topic.nameOf(subject, context) ?? subject.topicId!
+
+/** Returns the rows of a response that may identify its topics by their ids. */
+export const topicRows = (
+  { topics }: { readonly topics: ReadonlyArray<NamedTopic & Outcome> },
+  context: RequestContext
+): Array<Outcome & { name: string }> => topics.map(row => ({ ...row, name: nameOrId(row, context) }))
 
 /** @param rowsOf  returns the rows of the response, unless it has only one error for all changes */
 export function audited<Name extends ApiName> (
@@ -43,10 +57,10 @@ export function audited<Name extends ApiName> (
         const errors = new Map<string | null | undefined, number>()
         const rows = rowsOf?.(response, context, changes) ?? []
         for (const row of rows) errors.set(row.name, errors.get(row.name) || errorOf(row))
-        for (const { name, resource, detail } of changes) {
+        for (const { name, ...change } of changes) {
           const errorCode = (response as Pick<Outcome, 'errorCode'>).errorCode || errors.get(name)
           const failure = errorCode ? errorName(errorCode) : undefined
-          context.gateway.audit.change(exchange.session.caller, { api: exchange.api.name, resource, detail, failure })
+          context.gateway.audit.change(exchange.session.caller, { api: exchange.api.name, ...change, failure })
         }
         return response
       })
@@ -63,6 +77,6 @@ function oneForEachName (changes: readonly Change[]): readonly Change[] {
   }))
 }
 
-function errorOf ({ errorCode, partitions }: Outcome): number {
-  return errorCode || (partitions?.find(partition => partition.errorCode)?.errorCode ?? ErrorCode.NONE)
+function errorOf ({ errorCode, partitions, messages }: Outcome): number {
+  return errorCode || ((partitions ?? messages)?.map(errorOf).find(Boolean) ?? ErrorCode.NONE)
 }

@@ -4,7 +4,7 @@ import type { RequestContext } from '../request-context.ts'
 import { distinctGroups } from '../requests/groups.ts'
 import type { Exchange } from '../session.ts'
 import { allowedOperations } from './authorized-operations.ts'
-import { audited, changeOf } from './changes.ts'
+import { audited, changeOf, nameOrId, routine, topicRows } from './changes.ts'
 import { cluster, type Denial, group, named, type Need, needs, shows, topic, transaction } from './needs.ts'
 import { deniedTopic, deniedTopics, eachTopic, type RequestedTopic } from './partition-rows.ts'
 import {
@@ -100,6 +100,30 @@ const fetchesGroups: Rule<'offsetFetch'> = chain(
   }
 )
 
+/** Tools reset offsets by a commit without a generation. So do consumers that assign their partitions themselves. */
+const auditedReset: Rule<'offsetCommit'> = branch(
+  request => request.generationIdOrMemberEpoch >= 0,
+  next => next,
+  audited<'offsetCommit'>(
+    ({ groupId, topics }, context) =>
+      topics.map(entry => {
+        const name = nameOrId(entry, context)
+        const offsets = entry.partitions.map(({ index, committedOffset }) => `${index} to ${committedOffset}`)
+        return routine({ ...changeOf(group, groupId, `set offsets in ${name}: ${offsets.join(', ')}`), name })
+      }),
+    topicRows
+  )
+)
+
+/** A member that leaves by itself names its member id, and no other member. */
+const auditedRemoval = audited<'leaveGroup'>(({ groupId, members }) =>
+  members.length > 1 || members[0]?.memberId === ''
+    ? [
+      routine(changeOf(group, groupId, `remove ${members.map(one => one.groupInstanceId ?? one.memberId).join(', ')}`))
+    ]
+    : []
+)
+
 type GroupApi =
   'findCoordinator' |
   'heartbeat' |
@@ -125,8 +149,12 @@ export const groupRules: Rules<GroupApi> = {
   })),
   syncGroup: whole(readsGroup, denial => ({ ...denial, assignment: new Uint8Array(0) })),
   heartbeat: whole(readsGroup, denial => denial),
-  leaveGroup: whole(readsGroup, denial => denial),
-  offsetCommit: chain(whole(readsGroup, (denial, request) => deniedTopics(denial, request)), eachTopic(readsTopic, {})),
+  leaveGroup: chain(whole(readsGroup, denial => denial), auditedRemoval),
+  offsetCommit: chain(
+    whole(readsGroup, (denial, request) => deniedTopics(denial, request)),
+    eachTopic(readsTopic, {}),
+    auditedReset
+  ),
   offsetFetch: branch((_, version) => version < 8, fetchesOneGroup, fetchesGroups),
   offsetDelete: chain(
     whole(needs(Delete, group), denial => ({ ...denial, topics: [] })),

@@ -57,7 +57,7 @@ const auditedCancel: Rule<'jobCancel'> = next => (exchange, request, context) =>
   exchange.amend((response: Response<'jobCancel'>) => {
     if (cancellations[response.found ?? 0] !== 'cancelled') return response
     const { resource, detail } = changeOf(tube, tubeResource(response.tube!), `cancel job ${request.id}`)
-    context.gateway.audit.change(exchange.session.caller, { api: exchange.api.name, resource, detail })
+    context.gateway.audit.change(exchange.session.caller, { api: exchange.api.name, resource, detail, isRoutine: true })
     return response
   })
   return next(exchange, request, context)

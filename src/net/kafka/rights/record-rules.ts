@@ -2,14 +2,15 @@
 import { Operation } from '../../../base/domain/acl.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import { ReleaseStep } from '../../../protocol/apis/ordered-release.ts'
-import { audited, changeOf } from './changes.ts'
+import type { RequestContext } from '../request-context.ts'
+import { audited, type Change, changeOf, nameOrId, routine, topicRows } from './changes.ts'
 import {
+  both,
   cluster,
   depending,
   holds,
   named,
   type NamedTopic,
-  type Need,
   needs,
   shows,
   topic,
@@ -26,13 +27,7 @@ const writes = needs(Write, topic)
 const describes = needs(Describe, topic)
 
 const notProduced = { baseOffset: -1 }
-const notFetched = { highWatermark: -1, abortedTransactions: [], records: new Uint8Array(0) }
-
-/** The APIs that wait for records, with what each of their topics needs and the fields of a denied partition. */
-export const longPolls: Readonly<Record<string, { readonly need: Need<NamedTopic>, readonly fields: object }>> = {
-  fetch: { need: reads, fields: notFetched },
-  halfCheck: { need: writes, fields: {} }
-}
+export const notFetched = { highWatermark: -1, abortedTransactions: [], records: new Uint8Array(0) }
 
 /** With acks=0 there is no response, so closing the connection is the only way to signal a denial. */
 const closesIfUnacknowledged: Rule<'produce'> = next => (exchange, request, context) => {
@@ -85,6 +80,10 @@ const isTotalsOnly = ({ limit }: { readonly limit: number }): boolean => limit <
 /** A check-back returns the bodies of a producer group's messages, so the group is protected like a transaction. */
 const producerGroup = named<Request<'halfCheck'>>(transaction, ({ groupId }) => groupId)
 
+/** Applications change pending messages all the time, so the audit log counts the requests for each topic. */
+const pendingChanges = ({ topics }: { readonly topics: readonly NamedTopic[] }, context: RequestContext): Change[] =>
+  topics.map(entry => routine(changeOf(topic, nameOrId(entry, context))))
+
 type RecordApi =
   'produce' |
   'fetch' |
@@ -122,14 +121,14 @@ export const recordRules: Rules<RecordApi> = {
 
   delayedProduce: eachTopic(writes, {}),
   delayedQuery: chain(eachTopic(unless(holds(Write, topic), reads), {}), guardsContent),
-  delayedCancel: eachTopic(writes, {}),
-  delayedReschedule: eachTopic(writes, {}),
-  delayedRelease: eachTopic(writes, {}),
+  delayedCancel: chain(eachTopic(writes, {}), audited(pendingChanges, topicRows)),
+  delayedReschedule: chain(eachTopic(writes, {}), audited(pendingChanges, topicRows)),
+  delayedRelease: chain(eachTopic(writes, {}), audited(pendingChanges, topicRows)),
   delayedList: branch(isTotalsOnly, eachTopic(describes, {}), eachTopic(reads, {})),
 
   halfPrepare: eachTopic(writes, {}),
-  halfCommit: eachTopic(writes, {}),
-  halfRollback: eachTopic(writes, {}),
+  halfCommit: chain(eachTopic(writes, {}), audited(pendingChanges, topicRows)),
+  halfRollback: chain(eachTopic(writes, {}), audited(pendingChanges, topicRows)),
   halfCheck: chain(
     whole(needs(Write, producerGroup), (denial, request) => deniedTopics(denial, request)),
     eachTopic(writes, {})
@@ -146,10 +145,11 @@ export const recordRules: Rules<RecordApi> = {
   orderedSlots: whole(depending(({ slots }) => slots.length === 0 ? describes : writes), denial => denial),
   // The client must check every consumer group, and only Describe on the cluster lists them all.
   orderedRelease: chain(
-    whole(needs(Alter, topic), denial => denial),
+    whole(both(needs(Alter, topic), reads), denial => denial),
     whole(needs(Describe, cluster), denial => denial),
-    audited(({ name, topicId, step }, { metadata }) =>
-      step === ReleaseStep.finish ? [changeOf(topic, metadata.find(name, topicId)?.name ?? name)] : []
+    audited((request, context) =>
+      (['begin', 'finish'] as const).filter(step => request.step === ReleaseStep[step])
+        .map(step => changeOf(topic, nameOrId(request, context), `${step} the release of slots`))
     )
   )
 }

@@ -7,7 +7,7 @@ import type { RequestContext } from '../request-context.ts'
 import { namesToCreate } from '../requests/metadata.ts'
 import type { Exchange } from '../session.ts'
 import { allowedOperations, withClusterOperations } from './authorized-operations.ts'
-import { audited, changeOf } from './changes.ts'
+import { audited, changeOf, nameOrId, topicRows } from './changes.ts'
 import {
   both,
   cluster,
@@ -92,9 +92,6 @@ const deletes = unless<NamedTopic>(
   depending(({ name }) => name === null ? deletesTopic : deletesByName)
 )
 
-const nameOrId = (subject: NamedTopic, context: RequestContext): string =>
-  topic.nameOf(subject, context) ?? subject.topicId!
-
 type TopicApi = 'metadata' | 'describeTopicPartitions' | 'createTopics' | 'createPartitions' | 'deleteTopics'
 
 export const topicRules: Rules<TopicApi> = {
@@ -158,7 +155,7 @@ export const topicRules: Rules<TopicApi> = {
     each('topics', 'topics', deletes, (entry, denial) => ({ ...entry, ...denial })),
     audited(
       ({ topics }, context) => topics.map(entry => changeOf(topic, nameOrId(entry, context))),
-      ({ topics }, context) => topics.map(row => ({ ...row, name: nameOrId(row, context) }))
+      topicRows
     )
   )
 }

@@ -1,7 +1,7 @@
 /** The rules for the APIs of idempotent and transactional producers. */
 import { Operation, ResourceType } from '../../../base/domain/acl.ts'
 import { ErrorCode } from '../../../base/domain/error-code.ts'
-import { audited, changeOf } from './changes.ts'
+import { audited, changeOf, routine } from './changes.ts'
 import {
   both,
   cluster,
@@ -67,9 +67,13 @@ type TransactionApi =
   'listTransactions'
 
 export const transactionRules: Rules<TransactionApi> = {
-  initProducerId: whole(
-    depending(({ transactionalId }) => transactionalId === null ? writesIdempotently : writesTransaction),
-    denial => ({ ...denial, producerEpoch: -1 })
+  initProducerId: chain(
+    whole(
+      depending(({ transactionalId }) => transactionalId === null ? writesIdempotently : writesTransaction),
+      denial => ({ ...denial, producerEpoch: -1 })
+    ),
+    // It fences the previous producer and aborts its transaction, which is also how an operator aborts one.
+    audited(({ transactionalId: id }) => id === null ? [] : [routine(changeOf(transaction, id))])
   ),
   // Kafka reserves the later versions for its brokers.
   addPartitionsToTxn: branch(
