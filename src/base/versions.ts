@@ -92,6 +92,9 @@ export const admissionLevel = 14
  */
 export const jobControlLevel = 14
 
+/** From this level on, a topic's claim on failed messages has an owner. Earlier controllers would reject it. */
+export const claimOwnersLevel = 14
+
 /** The level of a cluster whose metadata log records none. */
 export const firstFeatureLevel = 1
 
@@ -113,5 +116,6 @@ export const featureLevels: Readonly<Record<number, string>> = {
   13: 'schedules; conditions, priorities and compression of delayed messages; results, stored errors, flows, keys ' +
     'and limits of jobs; the release of ordered slots',
   14: 'end offsets that follow the last message; removed brokers stay out until they are admitted; cancelling, ' +
-    'debounce, search, strict rates, stack traces and trace context of jobs; control of schedules'
+    'debounce, search, strict rates, stack traces and trace context of jobs; control of schedules; ' +
+    'owners of schedules and of claims on dead letters'
 }

@@ -1,8 +1,10 @@
-/** Gives the security APIs, and the leader of the job queue, their view of this broker. */
+/** Gives the security APIs, the leader of the job queue and the schedules their view of this broker. */
 import type { TubeRights } from '../actors/jobs/job-access.ts'
-import { resourceText, ResourceType, tubeResource } from '../base/domain/acl.ts'
+import type { OwnerRights } from '../actors/pending/schedules/parts.ts'
+import { Operation, resourceText, ResourceType, tubeResource } from '../base/domain/acl.ts'
 import { type Metric, metrics } from '../base/metrics/metrics.ts'
 import type { Gateway } from '../net/gateway/gateway.ts'
+import { canDecide, chargeProduced, isDeleted } from '../net/gateway/owner-rights.ts'
 import type { BrokerSecurity } from '../net/kafka/request-context.ts'
 import type { SecurityFiles } from '../security/security-files.ts'
 import { networkId, type ReactorInit } from './actor-specs.ts'
@@ -36,5 +38,18 @@ export function tubeRights (current: () => Gateway | undefined): TubeRights {
         detail,
         isRoutine: true
       })
+  }
+}
+
+/** The same for the schedules in a partition of `topic`. */
+export function ownerRights (current: () => Gateway | undefined, topic: string): OwnerRights {
+  const [{ Write }, { Topic }] = [Operation, ResourceType]
+  const nameOf = (tube: string): string => tube === '' ? topic : tubeResource(tube)
+  return {
+    canDecide: owner => current() !== undefined && canDecide(owner, current()!),
+    isDeleted: owner => isDeleted(owner, current()!),
+    mayWrite: (owner, tube) => current()!.rights!.shows(owner, Write, Topic, nameOf(tube)),
+    audit: (owner, tube) => current()!.rights!.allows(owner, 'scheduleRun', Write, Topic, nameOf(tube)),
+    charge: (owner, bytes) => current() === undefined ? 0 : chargeProduced(owner, bytes, current()!)
   }
 }

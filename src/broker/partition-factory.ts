@@ -6,6 +6,7 @@ import type { PendingJobs } from '../actors/jobs/pending-jobs.ts'
 import { nothingPending } from '../actors/pending/pending-messages.ts'
 import type { ScheduleSupport } from '../actors/pending/pending.ts'
 import { readsOf } from '../actors/pending/reads.ts'
+import type { OwnerRights } from '../actors/pending/schedules/parts.ts'
 import type { Schedules } from '../actors/pending/schedules/schedules.ts'
 import type { TurnShare } from '../actors/pending/turn-share.ts'
 import { SignalAction } from '../base/domain/conditions.ts'
@@ -77,15 +78,16 @@ export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly zones?: ZoneTable | undefined
   /** The cluster's feature level; 0 until this thread knows it. */
   readonly featureLevel: () => number
-  /** Undefined if security is off. */
+  /** Both are undefined if security is off. */
   readonly tubeRights: TubeRights | undefined
+  readonly ownerRights: ((topic: string) => OwnerRights) | undefined
 }
 
 export class PartitionFactory {
   /** The date by which pending messages are due on this thread. */
   readonly date: GuardedDate
   readonly #options: PartitionFactoryOptions
-  readonly #open = new Map<Replica, { readonly counts: TopicCounts, readonly actor: Actor }>()
+  readonly #open = new Map<Replica, { readonly topic: string, readonly counts: TopicCounts, readonly actor: Actor }>()
   readonly #retention: RetentionReport
   readonly #shards = new Set<Shard>()
   /** Loaded with the first shard. */
@@ -175,6 +177,13 @@ export class PartitionFactory {
     this.#measureSchedules(dateMs)
     this.#measureTransactions()
     measureCompaction(row, this.#open.values().map(({ actor }) => actor))
+  }
+
+  /** See `ScheduleStatus.ownerWarnings`. */
+  *scheduleWarnings (): Generator<string> {
+    for (const { topic, actor } of this.#open.values()) {
+      if (actor instanceof Partition) yield* actor.scheduleStatus?.ownerWarnings(topic) ?? []
+    }
   }
 
   #measureSchedules (dateMs: number): void {
@@ -344,7 +353,7 @@ export class PartitionFactory {
     if (actor instanceof CoordinatorShard) this.#shards.add(actor)
     scans.add(`${topic}-${partition}`, opened.log)
     const counts = topics.of(topicId)
-    this.#open.set(replica, { counts, actor })
+    this.#open.set(replica, { topic, counts, actor })
     const endWatch = isInternal(spec) ? this.#stalls.add(serviceOf(spec, actor, replica)) : undefined
     const close = actor.close.bind(actor)
     actor.close = async () => {
@@ -467,6 +476,7 @@ export class PartitionFactory {
         }
       },
       zones,
+      ownerRights: this.#options.ownerRights?.(topic),
       featureLevel: () => Math.max(featureLevel, this.#options.featureLevel()),
       events: {
         ticked: (runs, droppedTicks) => {

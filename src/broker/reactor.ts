@@ -22,12 +22,13 @@ import { ReadThrottle } from '../log/read-throttle.ts'
 import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
 import { SegmentReader } from '../log/segment-reader.ts'
 import { findTimestamp } from '../log/timestamp-search.ts'
-import { brokerSecurity, tubeRights } from './broker-security.ts'
+import { brokerSecurity, ownerRights, tubeRights } from './broker-security.ts'
 import { watchLoop } from './loop-watch.ts'
 import type { FetchReader } from '../net/kafka/fetch-reader.ts'
 import type { JobsServer } from '../net/beanstalk/jobs-server.ts'
 import type { PreparedHandle } from '../net/client-socket.ts'
 import { Gateway } from '../net/gateway/gateway.ts'
+import { firstWarnings } from '../net/gateway/owner-warnings.ts'
 import { BrokerPages } from '../net/http/broker-pages.ts'
 import { KafkaServer } from '../net/kafka/kafka-server.ts'
 import { moveOptions } from './move-options.ts'
@@ -258,7 +259,8 @@ class Reactor {
       schedules: ports.schedules,
       zones: ports.zones,
       featureLevel,
-      tubeRights: config.securityMode === 'off' ? undefined : tubeRights(() => this.#gateway)
+      tubeRights: config.securityMode === 'off' ? undefined : tubeRights(() => this.#gateway),
+      ownerRights: config.securityMode === 'off' ? undefined : topic => ownerRights(() => this.#gateway, topic)
     })
   }
 
@@ -382,6 +384,7 @@ class Reactor {
     })
     gateway.attach(this.#kafka)
     gateway.monitor = this.#monitor
+    gateway.scheduleWarnings = secured && (() => firstWarnings(this.#partitions.scheduleWarnings(), 'schedules'))
     this.#jobs = undefined
     return gateway
   }

@@ -15,6 +15,7 @@ import { GroupWatch, type Offsets, sampleOffsets } from '../monitor/offset-sampl
 import { lagStepMs } from '../monitor/rules.ts'
 import { Sample } from '../monitor/sample.ts'
 import { offlinePartitions, replicasBehindByBroker } from '../net/gateway/cluster-status.ts'
+import { settingsInForce } from '../net/gateway/claims.ts'
 import type { Gateway } from '../net/gateway/gateway.ts'
 import { GroupLagReader } from '../net/http/group-lag.ts'
 import { partitionRanges } from '../net/http/partition-ranges.ts'
@@ -125,7 +126,7 @@ export class Sampler {
         const topic = gateway.metadata.byId(id)
         return topic === undefined || isInternal(topic)
           ? undefined
-          : { name: topic.name, holdsDeadLetters: holdsDeadLetters(topic) }
+          : { name: topic.name, holdsDeadLetters: holdsDeadLetters(settingsInForce(topic, gateway)) }
       })
     }
     await this.#pause()

@@ -176,6 +176,10 @@ export interface SeenSchedule {
   readonly lastRun?: { readonly jobId: number, readonly tickMs?: number | undefined } | undefined
   /** True while the schedule is paused. */
   readonly isPaused?: boolean | undefined
+  /** The principal that has set it last, if the brokers' security was on. Its rights and quota apply to each run. */
+  readonly owner?: string | undefined
+  /** Why the schedule is suspended, such as `its owner User:shop was deleted`. It is absent otherwise. */
+  readonly suspension?: string | undefined
 }
 
 /**

@@ -66,7 +66,9 @@ const textTags = {
   /** How much of its rate a tube has used, see actors/jobs/limiter.ts. */
   usage: 37,
   /** The sender, tube and debounce id of a put, see actors/jobs/receipts.ts. */
-  mark: 38
+  mark: 38,
+  /** The client that has set a schedule, see actors/pending/schedules/owners.ts. */
+  owner: 45
 } as const
 
 export type NumberColumn = keyof typeof numberTags

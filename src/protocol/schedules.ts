@@ -70,7 +70,11 @@ export const schedulesResponse = {
     droppedTicks: int64(),
     /** The size of the message or of the job's body. */
     bytes: int32(),
-    isPaused: bool().tagged(0)
+    isPaused: bool().tagged(0),
+    /** The principal whose rights and quota apply to the runs; empty if the schedule has no owner. */
+    owner: string().tagged(1),
+    /** Why the owner's rights allow no run; empty if they do. */
+    suspension: string().tagged(2)
   }).or([]),
   /** Whether a list goes on after the last of these schedules. */
   hasMore: bool().or(false),

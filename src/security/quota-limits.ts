@@ -19,7 +19,7 @@ export interface QuotaClient {
 type Quotas = ReadonlyMap<string, Quota>
 
 /** Clients choose their ids, so longer ones are cut to bound the size of a key. */
-const clientIdLengthMax = 256
+export const clientIdLengthMax = 256
 
 /** Returns the entities that cover a client, the most specific first. */
 function entitiesOf ({ user, clientId }: QuotaClient): QuotaEntity[] {

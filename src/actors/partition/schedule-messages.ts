@@ -1,4 +1,5 @@
 /** The requests for the schedules of a partition or of the job queue. Each gets {@link SchedulesFound}. */
+import type { Owner } from '../../base/domain/owner.ts'
 import type { Timing } from '../../base/timing/timing.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { FromClient, NewJob } from '../jobs/messages.ts'
@@ -33,6 +34,8 @@ export interface ScheduleRetry {
 interface ScheduleCall extends Request, FromClient {
   readonly name: string
   readonly retry?: ScheduleRetry | null
+  /** The client, which owns the schedule that it sets, and pays for the run that it triggers. */
+  readonly sender?: Owner | undefined
 }
 
 /** Creates or replaces a schedule. The reply has the schedule, and is sent after the commit. */
@@ -85,6 +88,8 @@ export interface SeenSchedule {
   readonly droppedTicks: number
   readonly bytes: number
   readonly isPaused: boolean
+  readonly owner?: string
+  readonly suspension?: string
 }
 
 export interface SchedulesFound extends Reply {

@@ -38,7 +38,7 @@ const loadAgainMs = 10_000
 type ScheduleMessage = ScheduleRequest | ScheduleEvent | SchedulesLoaded
 
 /** A thread's services for schedules. Most threads never have any, so their code is loaded on demand. */
-export interface ScheduleSupport extends Pick<SchedulesOptions, 'zones' | 'events' | 'featureLevel'> {
+export interface ScheduleSupport extends Pick<SchedulesOptions, 'zones' | 'events' | 'featureLevel' | 'ownerRights'> {
   readonly loaded: () => typeof Schedules | undefined
   /** Logs the reason if the code cannot be loaded. */
   readonly load: () => Promise<void>

@@ -151,7 +151,7 @@ export const topicSettings: readonly TopicSetting[] = [
     type: 'string',
     fallback: '',
     doc: 'The TOPIC/GROUP whose failed messages this topic holds. ' +
-      'The SDK sets it, and rejects a topic that belongs to another group.'
+      'The SDK sets it, and rejects a topic that belongs to another group. Setting it needs Read on both.'
   },
   {
     name: 'ringmq.dedup',
@@ -405,7 +405,11 @@ export const topicSettings: readonly TopicSetting[] = [
 /** The longest string that the protocol can send. Only lists can exceed it, by appending. */
 const valueCharsMax = 32_767
 
+/** The brokers store the owner of `ringmq.retry.of` beside it. It is never described, so that no tool copies it. */
+export const claimOwnerKey = 'ringmq.retry.owner'
+
 const byName = new Map(topicSettings.map(setting => [setting.name, setting]))
+  .set(claimOwnerKey, { name: claimOwnerKey, type: 'string', fallback: '', doc: '' })
 
 /** Settings that Kafka 4 removed, but that old topic definitions still contain. */
 const removed = new Set(['message.format.version', 'message.timestamp.difference.max.ms'])

@@ -1,4 +1,5 @@
 /** Formats schedules as text. Times are shown on the clocks of each schedule's time zone. */
+import { printable } from '../../base/text/printable.ts'
 import { exactDuration } from '../../base/text/units.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
 import type { JobSchedule, ScheduledJob } from '../../client/schedules/job-schedules.ts'
@@ -11,11 +12,13 @@ export type AnySchedule = Schedule | JobSchedule
 export type FullSchedule = ScheduleWithMessage | JobSchedule & { readonly job: ScheduledJob }
 
 export function scheduleAsLines (schedule: AnySchedule): string[] {
-  const { name, timing: { windowMs, missed, overlap }, lastRun, droppedTicks } = schedule
+  const { name, timing: { windowMs, missed, overlap }, lastRun, droppedTicks, owner, suspension } = schedule
   const older = missed === 'once' ? 'older ones merge into one run' : 'older ones are dropped'
   return [
     `${name}: ${ticksText(schedule)}, to ${placeText(schedule)}`,
     `  next runs: ${nextRunTexts(schedule).join(', ')}`,
+    ...owner === undefined ? [] : [`  owner: ${owner}`],
+    ...suspension === undefined ? [] : [`  suspended, because ${suspension}`],
     ...lastRun === null ? [] : [`  last run: ${lastRunText(schedule)}; dropped ticks: ${droppedTicks}`],
     `  after an outage, ticks run that are less than ${exactDuration(windowMs)} late; ${older}`,
     ...overlap === 'skip' ? ['  a tick is dropped while the last job is waiting or running'] : []
@@ -25,15 +28,19 @@ export function scheduleAsLines (schedule: AnySchedule): string[] {
 /** @param jobs  the jobs of the last runs */
 export function schedulesAsText (schedules: readonly AnySchedule[], jobs: readonly JobStatus[]): string {
   const states = new Map(jobs.filter(({ state }) => state !== 'unknown').map(({ id, state }) => [id, state]))
-  const table = new Table(['name', 'to', 'ticks', 'next runs', 'last run', 'dropped'])
+  const hasOwners = schedules.some(({ owner }) => owner !== undefined)
+  const ownerCell = (text: string): string[] => hasOwners ? [text] : []
+  const table = new Table(['name', 'to', 'ticks', 'next runs', 'last run', 'dropped', ...ownerCell('owner')])
   for (const schedule of schedules) {
-    const { name, droppedTicks } = schedule
+    const { name, droppedTicks, owner = 'none' } = schedule
     const [first, ...later] = nextRunTexts(schedule)
     const lastRun = lastRunText(schedule, states)
-    table.push([name, placeText(schedule), ticksText(schedule), first!, lastRun, droppedTicks])
-    for (const localTime of later) table.push(['', '', '', localTime, '', ''])
+    table.push([name, placeText(schedule), ticksText(schedule), first!, lastRun, droppedTicks, ...ownerCell(owner)])
+    for (const localTime of later) table.push(['', '', '', localTime, '', '', ...ownerCell('')])
   }
-  return table.toString()
+  const notes = schedules.filter(({ suspension }) => suspension !== undefined)
+    .map(one => printable(`${one.name} in ${placeText(one)} is suspended, because ${one.suspension}`))
+  return [table.toString(), ...notes].join('\n')
 }
 
 export function contentAsLines (schedule: FullSchedule): string[] {
@@ -78,8 +85,10 @@ function optionsText ({ priority, key, flow, ...job }: ScheduledJob & { readonly
   ].join(', ')
 }
 
-const nextRunTexts = ({ isPaused, nextRuns }: AnySchedule): string[] =>
-  isPaused === true ? ['none, it is paused'] : nextRuns.map(({ localTime }) => localTime)
+function nextRunTexts ({ isPaused, suspension, nextRuns }: AnySchedule): string[] {
+  if (isPaused === true) return ['none, it is paused']
+  return suspension === undefined ? nextRuns.map(({ localTime }) => localTime) : ['none, it is suspended']
+}
 
 const placeText = (schedule: AnySchedule): string =>
   'tube' in schedule ? `tube ${schedule.tube}` : `topic ${schedule.topic}/${schedule.partition}`

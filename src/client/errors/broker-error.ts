@@ -89,7 +89,9 @@ export function topicError (
   operation?: string,
   user?: string
 ): BrokerError {
-  if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED && operation !== undefined) {
+  // A denied claim lacks rights on other resources, which the broker's message names.
+  const isClaim = detail?.includes('ringmq.retry.of') === true
+  if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED && operation !== undefined && !isClaim) {
     return brokerError(errorCode, detail, { topic: [operation, topic], user })
   }
   const { message } = new BrokerError(errorCode, detail)

@@ -25,7 +25,7 @@ import { endOf, messagesIn, readBatches } from '../reader/topic-reader.ts'
 import type { TransactionRunner } from '../transactions/transaction-runner.ts'
 import { type DeadLetter, letterOf, redrivenOf } from './failed-message.ts'
 import { type RetryNames, settlementIdOf } from './retry-names.ts'
-import { checkDeadLetters, failureSettings, raiseSizeLimitFor, openRetryTopics } from './retry-topics.ts'
+import { checkDeadLetters, failureSettings, hasRetryTopic, raiseSizeLimitFor, openRetryTopics } from './retry-topics.ts'
 import { isNote, noteHeader, SettledLetters, SettledNote } from './settled-letters.ts'
 
 export type Settlement = 'redrive' | 'drop'
@@ -56,7 +56,7 @@ export class DeadLetterBox {
     for await (
       const message of this.#unsettled(ranges, await SettledLetters.among(this.#read(ranges, signal)), signal)
     ) {
-      yield letterOf(message)
+      yield letterOf(message, this.#names)
     }
   }
 
@@ -66,7 +66,7 @@ export class DeadLetterBox {
     if (await unlessAborted(signal, async () => await this.#ranges()) === undefined) return 0
     await this.#request(async () => await checkDeadLetters(router.cluster, this.#names))
     const isReady = settlement === 'drop' ||
-      (await this.#request(async () => await router.cluster.existingTopics([this.#names.retries]))).length > 0
+      await this.#request(async () => await hasRetryTopic(router.cluster, this.#names))
     if (!isReady) await openRetryTopics(router, this.#names)
     const transactions = runTransactions({
       transactionalId: settlementIdOf(this.#names),
@@ -80,7 +80,7 @@ export class DeadLetterBox {
     let batch = new SettlementBatch(settlement, this.#names)
     let count = 0
     for await (const letter of this.#unsettled(ranges, settled, signal)) {
-      if (!isChosen(letterOf(letter))) {
+      if (!isChosen(letterOf(letter, this.#names))) {
         if (!firstLeft.has(letter.partition)) firstLeft.set(letter.partition, letter.offset)
         batch.leave(letter)
         continue

@@ -11,7 +11,8 @@
  * | `first-failure`, `last-failure` | milliseconds since 1970 |
  *
  * These headers are trusted only in these two topics. A copy of a dead letter that is sent to the original topic starts
- * again at its first attempt.
+ * again at its first attempt. The original topic is always the one that the two belong to, or their writers could pass
+ * a message off as one of another topic that the group reads.
  */
 import type { Moment, ProduceMessage, RawMessage } from '../arguments.ts'
 import { messageGivenUp, messageRetried } from '../tracing/diagnostics.ts'
@@ -103,12 +104,12 @@ function numberOf (headers: Headers, name: string): number | undefined {
 }
 
 /** Reconstructs the original message from a record of the retry topic or the dead-letter topic. */
-export function originalOf (message: ConsumedMessage): RetriedMessage {
+export function originalOf (message: ConsumedMessage, names: RetryNames): RetriedMessage {
   const { headers, key, value } = message
   const firstFailureMs = numberOf(headers, 'first-failure')
   const repeatedHeaders = without(message.repeatedHeaders ?? {}, isFailureHeader)
   return {
-    topic: textOf(headers, 'topic') ?? message.topic,
+    topic: textOf(headers, 'topic') === undefined ? message.topic : names.topic,
     partition: numberOf(headers, 'partition') ?? message.partition,
     offset: numberOf(headers, 'offset') ?? message.offset,
     timestamp: numberOf(headers, 'timestamp') ?? message.timestamp,
@@ -122,8 +123,8 @@ export function originalOf (message: ConsumedMessage): RetriedMessage {
 }
 
 /** Converts a record of the dead-letter topic to a {@link DeadLetter}. */
-export function letterOf (message: ConsumedMessage): DeadLetter {
-  const { attempt, ...original } = originalOf(message)
+export function letterOf (message: ConsumedMessage, names: RetryNames): DeadLetter {
+  const { attempt, ...original } = originalOf(message, names)
   const lastFailureMs = numberOf(message.headers, 'last-failure')
   return {
     id: letterId(message),
@@ -189,8 +190,8 @@ export function publishFailure (failure: Failure, policy: CheckedPolicy): void {
 /**
  * Builds the record that redrives a dead letter. It goes to the retry topic without a delay, with its attempts reset.
  */
-export function redrivenOf (letter: ConsumedMessage, { group, retries }: RetryNames): RawMessage {
-  const original = originalOf(letter)
+export function redrivenOf (letter: ConsumedMessage, names: RetryNames): RawMessage {
+  const [{ group, retries }, original] = [names, originalOf(letter, names)]
   const { topic, partition, offset, timestamp, key, value } = original
   return {
     topic: retries,

@@ -68,7 +68,7 @@ export class FailureHandler {
       { topic, partition },
       { offset: Number(offset), timestamp, key: asBuffer(key), value: asBuffer(value), headers: list }
     )
-    return topic === retries ? originalOf(read) : { ...read, attempt: 1, firstFailure: null }
+    return topic === retries ? originalOf(read, this.#names) : { ...read, attempt: 1, firstFailure: null }
   }
 }
 

@@ -1,9 +1,11 @@
 /** Finds dead-letter topics by their setting `ringmq.retry.of`, whatever their names are. */
+import { isDerivedName, parseClaim } from '../../base/domain/dead-letters.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { describeConfigs } from '../../protocol/apis/describe-configs.ts'
 import { check } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'
-import { parseRetryOf, type RetryNames, retryNames } from './retry-names.ts'
+import { type RetryNames, retryNames, retryOf } from './retry-names.ts'
+import { defaultDeadSuffix } from './retry-policy.ts'
 
 /** The resource type of a topic in DescribeConfigs. */
 const topicResource = 2
@@ -28,11 +30,23 @@ export async function findDeadLetters (cluster: Cluster): Promise<RetryNames[]> 
       if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue // the topic has just been deleted
       if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) continue // the client may not use this topic's letters
       check(errorCode, errorMessage)
-      const [retryOf, delay] = configurationKeys.map(key => configs.find(({ name }) => name === key)?.value)
-      const of = parseRetryOf(retryOf ?? '')
+      const [claim, delay] = configurationKeys.map(key => configs.find(({ name }) => name === key)?.value)
+      const of = parseClaim(claim ?? '')
       // A retry topic has the same setting, but also has delays enabled.
       if (of !== undefined && delay !== 'true') found.push({ ...retryNames(of.topic, of.group), deadLetters })
     }
   }
-  return found.sort((a, b) => a.topic === b.topic ? (a.group < b.group ? -1 : 1) : a.topic < b.topic ? -1 : 1)
+  return [...Map.groupBy(found, retryOf).values()]
+    .sort(([a], [b]) => (a!.topic === b!.topic ? a!.group < b!.group : a!.topic < b!.topic) ? -1 : 1)
+    .flatMap(preferOwn)
+}
+
+/**
+ * Chooses among the topics that claim one group's letters, and puts the default name first. Earlier brokers have let
+ * anybody make a claim, so one under a foreign name must not displace the topic that the group's consumers write to.
+ */
+function preferOwn (rivals: RetryNames[]): RetryNames[] {
+  const own = rivals.filter(names => isDerivedName(names.deadLetters, names))
+  const rankOf = ({ deadLetters }: RetryNames): number => deadLetters.endsWith(defaultDeadSuffix) ? 0 : 1
+  return own.length === 0 ? rivals : own.sort((a, b) => rankOf(a) - rankOf(b))
 }

@@ -1,12 +1,5 @@
-/**
- * Derives the names of a group's retry and dead-letter topics: `orders.billing.retry` and `orders.billing.dlq`.
- *
- * A group name may contain any character, but a topic name may not. So each byte of the group name other than letters,
- * digits and `-` is escaped as `_xx`. The escaped name has no dot, so no two groups get the same topic. A name that
- * would be too long is truncated and gets a hash before its suffix. Only such names can collide, and the topic's
- * setting `ringmq.retry.of` detects that.
- */
-import { crc32c } from '../../base/encoding/crc32c.ts'
+/** The names of a group's retry and dead-letter topics: `orders.billing.retry` and `orders.billing.dlq`. */
+import { derivedName } from '../../base/domain/dead-letters.ts'
 import { retrySuffix, defaultDeadSuffix } from './retry-policy.ts'
 
 export interface RetryNames {
@@ -19,26 +12,9 @@ export interface RetryNames {
   readonly deadLetters: string
 }
 
-const nameCharsMax = 249
-
 export function retryNames (topic: string, group: string, deadSuffix = defaultDeadSuffix): RetryNames {
-  const part = [...Buffer.from(group)].map(byte =>
-    /[A-Za-z0-9-]/.test(String.fromCharCode(byte))
-      ? String.fromCharCode(byte)
-      : `_${byte.toString(16).padStart(2, '0')}`
-  ).join('')
-  return {
-    topic,
-    group,
-    retries: shortened(`${topic}.${part}`, retrySuffix),
-    deadLetters: shortened(`${topic}.${part}`, deadSuffix)
-  }
-}
-
-function shortened (stem: string, suffix: string): string {
-  if (stem.length + suffix.length <= nameCharsMax) return stem + suffix
-  const end = `-${crc32c(Buffer.from(stem)).toString(16).padStart(8, '0')}${suffix}`
-  return stem.slice(0, nameCharsMax - end.length) + end
+  const claim = { topic, group }
+  return { ...claim, retries: derivedName(claim, retrySuffix), deadLetters: derivedName(claim, deadSuffix) }
 }
 
 /**
@@ -49,9 +25,3 @@ export const settlementIdOf = ({ deadLetters }: RetryNames): string => `ringmq-d
 
 /** Returns the value of the setting `ringmq.retry.of`. */
 export const retryOf = ({ topic, group }: Pick<RetryNames, 'topic' | 'group'>): string => `${topic}/${group}`.trim()
-
-/** Parses the value of `ringmq.retry.of` into topic and group, or returns undefined if it is malformed. */
-export function parseRetryOf (value: string): { topic: string, group: string } | undefined {
-  const at = value.indexOf('/')
-  return at < 1 || at === value.length - 1 ? undefined : { topic: value.slice(0, at), group: value.slice(at + 1) }
-}

@@ -7,6 +7,7 @@
 import type { Cluster } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
 import type { RawMessage } from '../arguments.ts'
+import { isDenial } from '../errors/broker-error.ts'
 import { RingMQError } from '../errors/error.ts'
 import { producerSettings } from '../producer/producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
@@ -115,4 +116,19 @@ async function checkTopic (cluster: Cluster, name: string, wanted: Settings): Pr
 /** @throws RingMQError  INVALID_CONFIG if the dead-letter topic exists for another purpose */
 export async function checkDeadLetters (cluster: Cluster, names: RetryNames): Promise<void> {
   await checkTopic(cluster, names.deadLetters, { [ofSetting]: retryOf(names) })
+}
+
+/**
+ * Whether the target of a redrive exists. Another team may have a topic of that name, and must not get the letters.
+ * @throws RingMQError  INVALID_CONFIG if it exists for another purpose
+ */
+export async function hasRetryTopic (cluster: Cluster, names: RetryNames): Promise<boolean> {
+  if ((await cluster.existingTopics([names.retries])).length === 0) return false
+  try {
+    await checkTopic(cluster, names.retries, { [ofSetting]: retryOf(names) })
+  } catch (error) {
+    // Write on that very topic is enough for a redrive.
+    if (!isDenial(error)) throw error
+  }
+  return true
 }

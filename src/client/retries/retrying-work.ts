@@ -247,7 +247,7 @@ export class RetryingWork implements ReadingWork {
   #original (message: ConsumedMessage): RetriedMessage {
     return this.#namesOf(message).topic === message.topic
       ? { ...message, attempt: 1, firstFailure: null }
-      : originalOf(message)
+      : originalOf(message, this.#namesOf(message))
   }
 
   /** Stores the failures and commits the offsets. If that fails, the partitions are paused until a retry succeeds. */

@@ -18,6 +18,7 @@ import {
   type SchedulePage,
   type ScheduleRow,
   featureOf,
+  stateOf,
   wasFound,
   tickOf
 } from './schedule-pages.ts'
@@ -147,7 +148,7 @@ const jobOf = ({ tube, body, priority, ttrMs, key, keepMs, keepFailedMs }: Sched
 })
 
 function describe (
-  { name, tube, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, isPaused }: ScheduleRow
+  { name, tube, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, ...state }: ScheduleRow
 ): JobSchedule {
   return {
     name,
@@ -157,6 +158,6 @@ function describe (
     lastRun: lastRun < 0 ? null : { ...tickOf(lastTick), jobId: lastRun },
     droppedTicks,
     bytes,
-    ...isPaused && { isPaused }
+    ...stateOf(state)
   }
 }

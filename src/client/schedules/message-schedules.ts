@@ -21,6 +21,7 @@ import {
   type SchedulePage,
   type ScheduleRow,
   featureOf,
+  stateOf,
   wasFound,
   tickOf
 } from './schedule-pages.ts'
@@ -200,7 +201,7 @@ async function inEach<T> (partitions: readonly number[], ask: (partition: number
 }
 
 function describe (topic: string, partition: number, row: ScheduleRow): Schedule {
-  const { name, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, isPaused } = row
+  const { name, timing, nextTicks, lastTick, lastRun, droppedTicks, bytes, ...state } = row
   return {
     name,
     topic,
@@ -210,6 +211,6 @@ function describe (topic: string, partition: number, row: ScheduleRow): Schedule
     lastRun: lastRun < 0 ? null : { ...tickOf(lastTick), offset: lastRun },
     droppedTicks,
     bytes,
-    ...isPaused && { isPaused }
+    ...stateOf(state)
   }
 }

@@ -7,7 +7,7 @@ import type { scheduleDelete } from '../../protocol/apis/schedule-delete.ts'
 import type { scheduleList } from '../../protocol/apis/schedule-list.ts'
 import type { scheduleSet } from '../../protocol/apis/schedule-set.ts'
 import type { OwnFeature } from '../cluster/extension-apis.ts'
-import type { ScheduleTick } from './schedule.ts'
+import type { Schedule, ScheduleTick } from './schedule.ts'
 
 export type ScheduleApi = typeof scheduleSet | typeof scheduleDelete | typeof scheduleList | typeof scheduleControl
 export type SchedulePage = ResponseToRead<typeof scheduleList>
@@ -34,6 +34,15 @@ export async function allPages (
     if (!hasMore) return rows
   }
 }
+
+type ScheduleState = Pick<Schedule, 'isPaused' | 'owner' | 'suspension'>
+
+/** Returns those of the optional fields that apply to a schedule. */
+export const stateOf = ({ isPaused, owner, suspension }: ScheduleState): ScheduleState => ({
+  ...isPaused && { isPaused },
+  ...owner && { owner },
+  ...suspension && { suspension }
+})
 
 export const tickOf = ({ atMs, utcOffsetMs }: ScheduleRow['lastTick']): ScheduleTick => ({
   at: new Date(atMs),

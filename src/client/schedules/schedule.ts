@@ -15,7 +15,7 @@ export interface Schedule {
   readonly partition: number
   /** The timing with all defaults filled in. `cron` is empty for an interval, and `everyMs` is 0 otherwise. */
   readonly timing: Timing
-  /** The next three ticks. The first one is in the past while the disk is full or the topic is compacted. */
+  /** The next three ticks. The first one is in the past while the schedule is suspended or has to wait. */
   readonly nextRuns: readonly ScheduleTick[]
   /** The tick that ran last, with the offset of its message; null if none has run yet. */
   readonly lastRun: (ScheduleTick & { readonly offset: number }) | null
@@ -25,6 +25,10 @@ export interface Schedule {
   readonly bytes: number
   /** True while the schedule is paused. `nextRuns` then has the ticks that would run if it were resumed now. */
   readonly isPaused?: boolean | undefined
+  /** The principal that has set it last, if the brokers' security was on. Its rights and quota apply to each run. */
+  readonly owner?: string | undefined
+  /** Why the schedule is suspended, such as `its owner User:shop was deleted`. It is absent otherwise. */
+  readonly suspension?: string | undefined
 }
 
 /** A schedule with the message that it sends, as bytes. */

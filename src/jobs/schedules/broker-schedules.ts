@@ -18,7 +18,7 @@ export const scheduledJob = ({ job, flow }: NewSchedule): ScheduledJob => ({
 })
 
 export const listedSchedule = (
-  { name, tube, timing, nextRuns, droppedTicks, lastRun, isPaused }: JobSchedule
+  { name, tube, timing, nextRuns, droppedTicks, lastRun, isPaused, owner, suspension }: JobSchedule
 ): SeenSchedule => ({
   name,
   topic: tube,
@@ -26,7 +26,9 @@ export const listedSchedule = (
   nextTickMs: nextRuns[0]!.at.getTime(),
   droppedTicks,
   ...lastRun && { lastRun: { jobId: lastRun.jobId, tickMs: lastRun.at.getTime() } },
-  ...isPaused && { isPaused }
+  ...isPaused && { isPaused },
+  ...owner && { owner },
+  ...suspension && { suspension }
 })
 
 export const storedSchedule = (schedule: JobSchedule, { flow, ...job }: ScheduledJob): StoredSchedule => ({

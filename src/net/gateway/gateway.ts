@@ -149,6 +149,8 @@ export class Gateway implements Actor {
   tally: RequestTally | undefined
   /** The history and the alerts. Set only on thread 0, and only if they are on. */
   monitor: { respond(query: MonitorQuery): Promise<object> } | undefined
+  /** Lists the schedules of this thread that have no owner or are suspended. Undefined if security is off. */
+  scheduleWarnings: (() => string[]) | undefined
   /** The coordinators of consumer groups. */
   readonly coordinators: Coordinators
   readonly transactions = new CoordinatorTopic(this.metadata, transactionsTopic)
@@ -292,7 +294,8 @@ export class Gateway implements Actor {
 
   #reportSecurity ({ replyTo, correlation }: ReportSecurity): void {
     const report = { appliedOffset: this.security?.appliedOffset ?? -1, ...this.audit.findings() }
-    this.#out.tell<SecurityReported>(replyTo, { kind: 'security-reported', correlation, ...report })
+    const scheduleWarnings = this.scheduleWarnings?.() ?? []
+    this.#out.tell<SecurityReported>(replyTo, { kind: 'security-reported', correlation, ...report, scheduleWarnings })
   }
 
   #respondAboutClients (request: ClientsRequest): void {

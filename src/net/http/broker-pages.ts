@@ -14,6 +14,7 @@ import {
   type OwnPartitions,
   ownPartitions
 } from '../gateway/cluster-status.ts'
+import { settingsInForce } from '../gateway/claims.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { monitorHost, type MonitorResponded } from '../gateway/monitor-queries.ts'
 import { GroupLagReader } from './group-lag.ts'
@@ -97,7 +98,8 @@ export class BrokerPages implements HttpPages {
       knowsController: metadata.cluster.controller !== noNode,
       partitions,
       topics,
-      deadLetterTopics: [...metadata.topics()].filter(holdsDeadLetters).map(({ name }) => name),
+      deadLetterTopics: [...metadata.topics()].filter(topic => holdsDeadLetters(settingsInForce(topic, this.#gateway)))
+        .map(({ name }) => name),
       slots,
       groups,
       tubes,

@@ -18,6 +18,7 @@ const producing = new Set<AnyApi>([
   apis.delayedProduce,
   apis.halfPrepare,
   apis.orderedProduce,
+  apis.scheduleSet,
   apis.jobPut
 ])
 
@@ -59,7 +60,8 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
     fetch.maxBytes = Math.min(fetch.maxBytes, throttle.valueOf('consumer_byte_rate') ?? Infinity)
   }
   if (!handler(exchange, request, context)) return false
-  if (isProducing) throttle.charge('producer_byte_rate', bytes)
+  // The leader charges a schedule when it stores it, as it rejects a thread's first request while it loads its code.
+  if (isProducing && exchange.api !== apis.scheduleSet) throttle.charge('producer_byte_rate', bytes)
   throttle.endWork(startedMs)
   return true
 }

@@ -11,6 +11,7 @@ import { JoinCapacity } from '../../../src/actors/partition/join-capacity.ts'
 import { Partition, type PartitionMessage, type PartitionOptions } from '../../../src/actors/partition/partition.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
 import { readsOf } from '../../../src/actors/pending/reads.ts'
+import type { OwnerRights } from '../../../src/actors/pending/schedules/parts.ts'
 import { Schedules } from '../../../src/actors/pending/schedules/schedules.ts'
 import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
 import { GuardedDate } from '../../../src/actors/timing-wheel/guarded-date.ts'
@@ -38,6 +39,7 @@ export interface PartitionClusterOptions extends ClusterOptions {
   /** The topic's settings with which a replica starts. */
   readonly settings?: Readonly<Record<string, string>>
   readonly awaitsSettings?: boolean
+  readonly ownerRights?: OwnerRights
   readonly featureLevel?: number
   /** Headers of messages delay them. */
   readonly delays?: boolean
@@ -190,6 +192,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
               this.loadsNeeded--
             },
             featureLevel: () => featureLevel,
+            ownerRights: options.ownerRights,
             events: { ticked: () => {}, missed: () => {}, warn: (_, problem) => this.scheduleWarnings.push(problem) }
           },
           reads: readsOf(new SegmentReader({ disk: node.disk, clock: this.scheduler.clock }), directory),

@@ -4,7 +4,8 @@ import t from 'tap'
 import { RingMQ } from '../../../src/index.ts'
 import { topicNameProblem } from '../../../src/base/config/topic-config.ts'
 import type { ConsumedMessage } from '../../../src/client/consumer/consumed-message.ts'
-import { parseRetryOf, retryNames, retryOf } from '../../../src/client/retries/retry-names.ts'
+import { parseClaim } from '../../../src/base/domain/dead-letters.ts'
+import { retryNames, retryOf } from '../../../src/client/retries/retry-names.ts'
 import { checkedPolicy, retryDelayMs } from '../../../src/client/retries/retry-policy.ts'
 import { noteHeader, SettledLetters, SettledNote } from '../../../src/client/retries/settled-letters.ts'
 import fc from '../../properties.ts'
@@ -23,7 +24,7 @@ t.test('a group gets topics of its own, whatever its name', t => {
     if (topic !== otherTopic || Buffer.from(group).compare(Buffer.from(otherGroup)) !== 0) {
       assert.notEqual(retryNames(otherTopic, otherGroup).retries, names.retries)
     }
-    if (group.trim() === group) assert.deepEqual(parseRetryOf(retryOf(names)), { topic, group })
+    if (group.trim() === group) assert.deepEqual(parseClaim(retryOf(names)), { topic, group })
   }))
   t.end()
 })

@@ -185,8 +185,17 @@ const scheduleCases = [
   }),
   ...casesOf('scheduleDelete', {
     'of a topic': { needs: ['Topic Write'], request: ({ name }) => ({ topic: name, name }) },
-    'of a tube': { needs: ['Tube Delete'], request: ({ name }) => ({ tube: name, name }) },
-    'by its name alone': { needs: ['Tube Delete'], prepare: prepareSchedules, request: ({ name }) => ({ name }) }
+    'of another owner in a tube': {
+      needs: ['Tube Delete'],
+      prepare: prepareSchedules,
+      request: ({ name }) => ({ tube: name, name })
+    },
+    'by its name alone': {
+      needs: ['Tube Delete'],
+      prepare: prepareSchedules,
+      request: ({ name }) => ({ name }),
+      shows: hasSchedule
+    }
   }),
   ...casesOf('scheduleControl', {
     'show one of a topic': { needs: ['Topic Read'], request: ({ name }) => ({ topic: name, name, action: 'show' }) },
@@ -200,7 +209,8 @@ const scheduleCases = [
     'pause by the name alone': {
       needs: ['Tube Alter'],
       prepare: prepareSchedules,
-      request: ({ name }) => ({ name, action: 'pause' })
+      request: ({ name }) => ({ name, action: 'pause' }),
+      shows: hasSchedule
     }
   }),
   ...casesOf('scheduleList', {

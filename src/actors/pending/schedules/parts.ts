@@ -1,6 +1,7 @@
 /** The state that the components of a leader's schedules share. */
 import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { Offset } from '../../../base/domain/ids.ts'
+import type { Owner } from '../../../base/domain/owner.ts'
 import type { ZoneTable } from '../../../base/timing/zones.ts'
 import { jobControlLevel } from '../../../base/versions.ts'
 import type { EntryWriter } from '../../../pending/entries.ts'
@@ -22,6 +23,17 @@ export interface ScheduleEvents {
   warn(schedule: { readonly name: string, readonly tube: string }, problem: string): void
 }
 
+/** The users, ACLs and quotas of the leader's thread. The empty tube stands for the partition's topic. */
+export interface OwnerRights {
+  canDecide(owner: Owner): boolean
+  isDeleted(owner: Owner): boolean
+  mayWrite(owner: Owner, tube: string): boolean
+  /** Records it in the audit log if the owner lacks Write, also if the mode `migrate` tolerates that. */
+  audit(owner: Owner, tube: string): void
+  /** Charges the produce quota, and returns the time until it is out of debt. */
+  charge(owner: Owner, bytes: number): number
+}
+
 export interface ScheduleParts {
   readonly replica: PendingReplica
   readonly reads: PendingReads
@@ -31,6 +43,8 @@ export interface ScheduleParts {
   readonly zones: ZoneTable
   readonly events: ScheduleEvents
   readonly runs: Runs
+  /** Undefined if security is off. */
+  readonly ownerRights?: OwnerRights | undefined
   readonly featureLevel: () => number
   readonly store: () => PendingStore
   /** The shared writer. Each component appends its entries before it returns, so the next one finds it empty. */

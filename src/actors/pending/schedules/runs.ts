@@ -59,6 +59,10 @@ export interface Runs {
 export const needsPacking = ({ keepFailedMs = 0, onChildFailure = 0, descendants = [] }: RunTemplate): boolean =>
   keepFailedMs !== 0 || onChildFailure !== 0 || descendants.length > 0
 
+/** Returns the tubes of a flow apart from its root's. */
+export const flowTubesOf = ({ tube, descendants = [] }: RunTemplate): string[] =>
+  [...new Set(descendants.map(job => job.tube))].filter(other => other !== tube)
+
 /** Writes the body of the next entry, and returns its size. */
 export function writeBody (entries: EntryWriter, payload: Uint8Array, createdMs: number): number {
   const start = entries.end

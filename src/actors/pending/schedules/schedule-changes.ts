@@ -11,6 +11,7 @@ import type { JobColumns } from '../../../pending/entries.ts'
 import { RowState } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { ControlSchedule, DeleteSchedule, SchedulesFound, SetSchedule } from '../../partition/messages.ts'
+import { ownerColumn } from './owners.ts'
 import { levelRejection, type ScheduleParts } from './parts.ts'
 import type { Receipts } from './receipts.ts'
 import { needsPacking, type Rejection, writeBody } from './runs.ts'
@@ -39,10 +40,11 @@ export class ScheduleChanges {
 
   set (call: Call<SetSchedule>, existing: Schedule | undefined, payload: Uint8Array): Rejection | undefined {
     const { entries, zones, events } = this.#parts
-    const { request: { name, timing, template }, dateMs } = call
+    const { request: { name, timing, template, sender }, dateMs } = call
     const { tube, priority, ttrMs, jobKey: key, keepMs } = template
     const rejection = this.#setProblem(call.request, existing)
     if (rejection !== undefined) return rejection
+    if (sender !== undefined) this.#parts.ownerRights?.charge(sender, payload.length)
     const previous = existing && { table: existing.timetable!, before: this.#table.progressionOf(existing) }
     const droppedBefore = previous?.before.droppedTicks ?? 0
     // An earlier version cannot take over a tick that belongs to another timing.
@@ -53,6 +55,9 @@ export class ScheduleChanges {
     if (existing !== undefined) this.hold(existing)
     const schedule = existing ?? this.#table.add(name, tube)
     const packing = needsPacking(template) && { isPacked: 1 }
+    const owning = sender !== undefined && this.#table.hasControl && { owner: ownerColumn(sender, template) }
+    // The new flow may lack that tube.
+    if (schedule.ownership !== undefined) schedule.ownership.deniedTube = undefined
     const columns: JobColumns = {
       due: after.position.dueMs,
       state: RowState.schedule,
@@ -62,7 +67,15 @@ export class ScheduleChanges {
       idempotencyKey: '',
       tube,
       ttrMs,
-      optional: { name, rule: ruleOf(timing), key, keepMs, ...packing, ...this.#table.columnsOf(schedule, after) }
+      optional: {
+        name,
+        rule: ruleOf(timing),
+        key,
+        keepMs,
+        ...packing,
+        ...owning,
+        ...this.#table.columnsOf(schedule, after)
+      }
     }
     // This type of entry creates or overwrites the row with a given id.
     entries.relocated(schedule.id, columns, writeBody(entries, payload, dateMs))
@@ -91,6 +104,8 @@ export class ScheduleChanges {
     if (space.isShort) return [ErrorCode.KAFKA_STORAGE_ERROR, 'the disk is too full to store a run']
     const problem = runs.fits(row, payload) ? runs.pauseReason : 'the job queue is full'
     if (problem !== undefined) return [ErrorCode.POLICY_VIOLATION, problem]
+    const rejection = this.#table.owners.admitTrigger(schedule, row, payload, call.request.sender)
+    if (rejection !== undefined) return rejection
     const [before, isRunning] = [this.#table.progressionOf(schedule), runs.isRunning(row)]
     // Each further attempt passes the idempotency key of one stored job.
     for (let notBeforeMs = 0;;) {

@@ -27,7 +27,7 @@ import type {
 import { readBodies, type RowBodies } from '../row-bodies.ts'
 import { cronTickWork, levelRejection, type ScheduleParts } from './parts.ts'
 import type { Receipts } from './receipts.ts'
-import { needsPacking, type Rejection } from './runs.ts'
+import { flowTubesOf, needsPacking, type Rejection } from './runs.ts'
 import { type Call, type NamedRequest, ScheduleChanges } from './schedule-changes.ts'
 import { describeTicks, type Schedule, type ScheduleTable } from './schedule-table.ts'
 import type { ScheduleBodiesRead } from './ticks.ts'
@@ -182,12 +182,20 @@ export class ScheduleRequests {
     const { tube } = request.kind === 'set-schedule' ? request.template : request
     if (tube !== '') return [named.get(tube)]
     const own = named.values().filter(one =>
-      this.#shows(request, one) || this.#shows(request, one, operationOf(request))
+      this.#shows(request, one) || this.#shows(request, one, operationOf(request)) || this.#deletesOwn(request, one)
     )
-    // A change is denied, but a team that only asks whether it has such a schedule must get an answer.
-    const foreign = operationOf(request) === Operation.Read ? undefined : named.values().next().value
-    const [first = foreign, second] = own
+    // A denial reveals that the name is in use, so only a client that may describe the tube gets one, for a change.
+    const denied = operationOf(request) === Operation.Read
+      ? undefined
+      : named.values().find(one => this.#shows(request, one, Operation.Describe))
+    const [first = denied, second] = own
     return [first, second]
+  }
+
+  /** The right that has set a schedule is enough for its owner to delete it. */
+  #deletesOwn (request: NamedRequest, schedule: Schedule): boolean {
+    return request.kind === 'delete-schedule' && schedule.ownership?.owner.principal === request.caller?.principal &&
+      this.#shows(request, schedule, Operation.Write)
   }
 
   #start (call: Call, schedule: Schedule | undefined, other: Schedule | undefined): Rejection | undefined {
@@ -205,7 +213,9 @@ export class ScheduleRequests {
     if (other !== undefined) {
       return [ErrorCode.INVALID_REQUEST, ambiguityText(request.name, [schedule.tube, other.tube].sort())]
     }
-    const denial = this.#denial(request, [schedule.tube], 'the tube of the schedule that has this name')
+    const denial = this.#deletesOwn(request, schedule)
+      ? undefined
+      : this.#denial(request, [schedule.tube], 'the tube of the schedule that has this name')
     if (denial !== undefined) return denial
     if (request.kind === 'delete-schedule') return this.#changes.delete(call, schedule)
     const { action } = request
@@ -273,8 +283,8 @@ export class ScheduleRequests {
     return this.#parts.runs.access?.shows(request, operation, tube) !== false
   }
 
-  #flowDenial (request: NamedRequest, { descendants = [] }: RunTemplate): Rejection | undefined {
-    return this.#denial(request, [...new Set(descendants.map(({ tube }) => tube))], "each tube of the schedule's flow")
+  #flowDenial (request: NamedRequest, template: RunTemplate): Rejection | undefined {
+    return this.#denial(request, flowTubesOf(template), "each tube of the schedule's flow")
   }
 
   /** The denial names no tube, because the client need not know it. */

@@ -15,6 +15,7 @@ import { Changed } from '../../../pending/entries.ts'
 import type { NumberColumn, OptionalColumns } from '../../../pending/optional-columns.ts'
 import { type Rows, RowState } from '../../../pending/rows.ts'
 import type { SeenSchedule } from '../../partition/messages.ts'
+import { Owners, type Ownership, ownershipOf } from './owners.ts'
 import type { ScheduleParts } from './parts.ts'
 
 /** The ids of schedules are above all offsets and job ids, and above the ids of pauses and limits. */
@@ -22,7 +23,7 @@ const firstId = 2 ** 52 + 2 ** 51
 const warningPauseMs = 600_000
 const noSchedules: ReadonlyMap<string, Schedule> = new Map()
 
-type Trouble = 'clock' | 'missed' | 'overlap' | 'capacity'
+type Trouble = 'clock' | 'missed' | 'overlap' | 'capacity' | 'quota'
 
 export interface Schedule extends HeapItem {
   readonly name: string
@@ -31,6 +32,7 @@ export interface Schedule extends HeapItem {
   /** The rule that `timetable` was made from. Both are absent until the schedule has a row. */
   rule?: string
   timetable?: Timetable
+  ownership?: Ownership | undefined
   isHeld: boolean
   /** Whether a tick has held it last, rather than a request. */
   hasTicked: boolean
@@ -46,6 +48,7 @@ const positionOf = (rows: Rows, row: number): Position => ({
 })
 
 export class ScheduleTable {
+  readonly owners: Owners
   readonly #parts: ScheduleParts
   readonly #byName = new Map<string, Map<string, Schedule>>()
   readonly #byDue = new Heap<Schedule>()
@@ -54,6 +57,7 @@ export class ScheduleTable {
   #nextId = firstId
 
   constructor (parts: ScheduleParts) {
+    this.owners = new Owners(parts)
     this.#parts = parts
   }
 
@@ -128,6 +132,8 @@ export class ScheduleTable {
     }
     const rule = rows.optional.text(row, 'rule')
     if (rule !== schedule.rule) this.#follow(schedule, rule)
+    const owner = rows.optional.text(row, 'owner')
+    if (owner !== schedule.ownership?.text) schedule.ownership = ownershipOf(owner)
     this.#queue(schedule, rows.optional.number(row, 'isPaused') === 1 ? Infinity : Math.max(rows.due(row), notBeforeMs))
   }
 
@@ -170,7 +176,8 @@ export class ScheduleTable {
   describe (schedule: Schedule, dateMs: number): SeenSchedule {
     const { name, tube, timetable } = schedule
     const bytes = this.#parts.store().rows.bodyBytes(this.rowOf(schedule)) - bodyHeadBytes
-    return { name, tube, bytes, ...describeTicks(timetable!, this.progressionOf(schedule), dateMs) }
+    const [owner, suspension] = [schedule.ownership?.owner.principal ?? '', this.owners.suspensionOf(schedule) ?? '']
+    return { name, tube, bytes, owner, suspension, ...describeTicks(timetable!, this.progressionOf(schedule), dateMs) }
   }
 
   /** Logs a lasting problem of a schedule once in a while. */

@@ -43,6 +43,8 @@ export interface ScheduleStatus {
   readonly count: number
   /** The earliest tick that is not in flight, or Infinity. */
   readonly nextTickMs: number
+  /** Yields a sentence for each schedule that has no owner or is suspended. */
+  readonly ownerWarnings: (topic: string) => Iterable<string>
 }
 
 export class Schedules {
@@ -81,7 +83,11 @@ export class Schedules {
     return this.#ticks.isBehind
   }
   get status (): ScheduleStatus {
-    return { count: this.#table.count, nextTickMs: this.#table.first?.rank ?? Infinity }
+    return {
+      count: this.#table.count,
+      nextTickMs: this.#table.first?.rank ?? Infinity,
+      ownerWarnings: topic => this.#ownerWarnings(topic)
+    }
   }
 
   /** Queues a request at an established leader, which need not be ready. Returns false if it was rejected. */
@@ -125,6 +131,17 @@ export class Schedules {
   /** Releases the bytes that ticks have reserved in the thread's limit on writes in flight. */
   close (): void {
     this.#ticks.stop()
+  }
+
+  *#ownerWarnings (topic: string): Generator<string> {
+    for (const schedule of this.#table.sorted) {
+      const { name, tube, ownership, timetable } = schedule
+      if (timetable === undefined) continue // it is not committed yet
+      const subject = `the schedule ${name} of ${tube === '' ? `topic ${topic}` : `tube ${tube}`}`
+      const suspension = this.#table.owners.suspensionOf(schedule)
+      if (suspension !== undefined) yield `${subject} is suspended, because ${suspension}`
+      if (ownership === undefined) yield `${subject} has no owner, so no ACL or quota limits it; set it again to own it`
+    }
   }
 
   #wake (waitMs: number, now: number, out: Outbox): void {

@@ -19,7 +19,7 @@ import type { Schedule, ScheduleTable } from './schedule-table.ts'
 
 /** The retry interval while too many written bytes are not durable yet. */
 const windowMs = 5
-/** The retry interval while the disk or the queue is full or ticks are paused, and after a body could not be read. */
+/** The retry interval while the disk or the queue is full or ticks may not run, and after a failed read. */
 const retryMs = 1000
 /** How many of the schedules that wait for their last run are looked at in each call. The others are retried. */
 const turnChecksMax = 4
@@ -95,7 +95,9 @@ export class Ticks {
         unreadSegment = store().rows.segment(picked.row)
         this.#putBack(picked, dateMs + retryMs, out)
       } else if (!replica.canAppend || !runs.hasCapacity) this.#putBack(picked, 0, out)
-      else if (runs.fits(picked.row, payload)) written.push(this.#write(picked, payload, dateMs))
+      else if (!this.#table.owners.allows(picked.schedule, picked.row, payload)) {
+        this.#putBack(picked, dateMs + retryMs, out)
+      } else if (runs.fits(picked.row, payload)) written.push(this.#write(picked, payload, dateMs))
       else {
         this.#table.warn(picked.schedule, 'capacity', 'its flow waits until the job queue has capacity for it', dateMs)
         this.#putBack(picked, dateMs + retryMs, out)
@@ -147,8 +149,13 @@ export class Ticks {
         busy.wait(row, () => table.release(schedule))
         continue
       }
+      if (!table.owners.allows(schedule, row)) {
+        this.#postpone(schedule, dateMs + retryMs)
+        continue
+      }
+      const nowMs = table.owners.judgedAt(schedule, row, dateMs)
       const [timetable, before] = [schedule.timetable!, table.progressionOf(schedule)]
-      const situation = { nowMs: dateMs, isRunning: runs.isRunning(row), ableFromMs: this.#ableFromMs }
+      const situation = { nowMs, isRunning: runs.isRunning(row), ableFromMs: this.#ableFromMs }
       const plan = planStep(timetable, before, situation)
       if (plan === undefined) {
         table.release(schedule, Math.max(dateMs + 1, Math.min(dateMs + retryMs, before.freshMs)))
@@ -156,12 +163,24 @@ export class Ticks {
         continue
       }
       const work = timetable.timing.cron === '' ? 0 : cronTickWork * Math.min(1 + plan.missedTicks, countingTicksMax)
+      const quotaMs = plan.tickMs === undefined ? 0 : table.owners.payTick(schedule, row, dateMs)
+      if (quotaMs > 0) {
+        if (quotaMs > retryMs) table.warn(schedule, 'quota', "its ticks wait for its owner's produce quota", dateMs)
+        this.#postpone(schedule, dateMs + Math.min(quotaMs, retryMs), work)
+        continue
+      }
       share.spend(rows.bodyBytes(row) + work, false)
       busy.add(row)
       schedule.hasTicked = true
       picked.push({ schedule, row, plan })
     }
     return picked
+  }
+
+  /** Thousands of schedules may wait for one owner, so looking at them counts as work. */
+  #postpone (schedule: Schedule, untilMs: number, work = 0): void {
+    this.#parts.share.spend(work, false)
+    this.#table.release(schedule, untilMs)
   }
 
   #read (picked: readonly Picked[], out: Outbox): void {

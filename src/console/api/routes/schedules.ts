@@ -168,11 +168,13 @@ function pageOfSchedules (schedules: ReadonlyArray<Schedule | JobSchedule>, quer
 }
 
 function show (schedule: Schedule | JobSchedule): schemas.Schedule {
-  const { timing, nextRuns, lastRun, isPaused = false, ...rest } = schedule
+  const { timing, nextRuns, lastRun, isPaused = false, owner = null, suspension = null, ...rest } = schedule
   return {
     ...{ topic: null, partition: null, tube: null },
     ...rest,
     isPaused,
+    owner,
+    suspension,
     ...timing,
     ...timing.cron === '' ? { cron: null, timeZone: null } : { everyMs: null, offsetMs: null },
     nextRuns: nextRuns.map(showTick),

@@ -53,7 +53,9 @@ export const schedule = v.object({
   lastRun: v.nullable(v.object({ ...tick, offset: known, jobId: known })),
   droppedTicks: doc(v.number(), 'The ticks that were missed, or overlapped an unfinished job.'),
   bytes: v.number(),
-  isPaused: doc(v.boolean(), 'During a pause, `nextRuns` has the ticks that resuming now would run.')
+  isPaused: doc(v.boolean(), 'During a pause, `nextRuns` has the ticks that resuming now would run.'),
+  owner: doc(v.nullable(v.string()), 'The principal that has set it last. Its rights and quota apply to each run.'),
+  suspension: doc(v.nullable(v.string()), 'Why the schedule is suspended; null if it is not.')
 })
 export type Schedule = Shape<typeof schedule>
 
@@ -223,6 +225,6 @@ export const deleteTubeSchedule = endpoint({
   method: 'DELETE',
   path: '/tubes/:tube/schedules/:name',
   summary: 'Delete a schedule of a tube',
-  right: 'Delete on the tube',
+  right: "Delete on the tube, or Write for the schedule's owner",
   params: { ...ofTube, name }
 })

@@ -11,6 +11,7 @@ import {
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { describeConfigs } from '../../../protocol/apis/describe-configs.ts'
 import type { listConfigResources } from '../../../protocol/apis/list-config-resources.ts'
+import { settingsInForce } from '../../gateway/claims.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'
 import { loggers } from './broker-loggers.ts'
@@ -71,7 +72,7 @@ const wantsAll = (keys: readonly string[] | null): keys is null => keys === null
 function describe (
   type: number,
   name: string,
-  { options, metadata }: RequestContext,
+  { options, metadata, gateway }: RequestContext,
   ofTopic: ReturnType<typeof topicDescriber>,
   detail: Detail
 ): readonly Entry[] | Outcome {
@@ -83,7 +84,7 @@ function describe (
       const topic = metadata.byName(name)
       return topic === undefined
         ? rejection(`there is no topic ${name}`, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-        : ofTopic(topic.config)
+        : ofTopic(settingsInForce(topic, gateway))
     }
     case configResource.broker: {
       if (!isThisBroker(name, nodeId)) return rejection(`this is broker ${nodeId}`)

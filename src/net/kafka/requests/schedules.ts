@@ -12,10 +12,12 @@ import type { scheduleSet } from '../../../protocol/apis/schedule-set.ts'
 import { scheduleActions } from '../../../protocol/schedules.ts'
 import type { RequestBody } from '../../../runtime/actor.ts'
 import { noPartition, openPartition } from '../../gateway/metadata-cache.ts'
+import { ownerOf } from '../../gateway/owner-rights.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
 import { askOne } from './ask-one.ts'
 import { askLeader, callerOf, deadlineMs, reject } from './job-leader.ts'
+import { ownToken } from './own-token.ts'
 
 export function handleScheduleSet (
   exchange: Exchange,
@@ -27,7 +29,8 @@ export function handleScheduleSet (
     name,
     timing: timing as Timing,
     template,
-    retry
+    retry,
+    sender: ownerOf(exchange.session, context.gateway)
   })
 }
 
@@ -54,7 +57,8 @@ export function handleScheduleControl (
 ): boolean {
   const action = scheduleActions.find(action => action === request.action)
   if (action !== undefined) {
-    return ask(exchange, context, topic, partition, { kind: 'control-schedule', ...request, action })
+    const sender = ownerOf(exchange.session, context.gateway)
+    return ask(exchange, context, topic, partition, { kind: 'control-schedule', ...request, action, sender })
   }
   return reject(exchange, ErrorCode.INVALID_REQUEST, `the action must be one of ${scheduleActions.join(', ')}`)
 }
@@ -64,8 +68,9 @@ function ask (
   context: RequestContext,
   topic: string,
   partition: number,
-  body: RequestBody<ScheduleRequest>
+  given: RequestBody<ScheduleRequest>
 ): boolean {
+  const body = 'retry' in given && given.retry ? { ...given, retry: ownToken(given.retry, exchange) } : given
   const levelProblem = schedulesLevelProblem('schedules', context.metadata.cluster.featureLevel)
   if (levelProblem !== undefined) return reject(exchange, ErrorCode.UNSUPPORTED_VERSION, levelProblem)
   if (topic === '') return askLeader(exchange, context, { ...body, caller: callerOf(exchange, context) }, responseOf)

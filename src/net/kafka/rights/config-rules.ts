@@ -3,8 +3,9 @@ import { Operation } from '../../../base/domain/acl.ts'
 import { topicSettings } from '../../../base/config/topic-config.ts'
 import { configResource } from '../requests/config-resources.ts'
 import { audited, type Change } from './changes.ts'
-import { cluster, depending, group, named, type Need, needs, topic } from './needs.ts'
-import { chain, each, type Rules, whole } from './rule.ts'
+import { mayClaim, withClaimOwner } from './claim-rules.ts'
+import { both, cluster, depending, group, named, type Need, needs, topic } from './needs.ts'
+import { chain, each, type Request, type Rule, type Rules, whole } from './rule.ts'
 
 const { DescribeConfigs, AlterConfigs } = Operation
 
@@ -26,6 +27,22 @@ function configures (operation: Operation): Need<Configured> {
   ])
   const other = needs(operation, cluster)
   return depending(({ resourceType }) => byType.get(resourceType) ?? other)
+}
+
+const isTopic = ({ resourceType }: Configured): boolean => resourceType === configResource.topic
+
+const alters = both<Configured, Altered>(
+  configures(AlterConfigs),
+  (exchange, one, context) => isTopic(one) ? mayClaim(exchange, { ...one, name: one.resourceName }, context) : undefined
+)
+
+function ownsClaims<Name extends 'alterConfigs' | 'incrementalAlterConfigs'> (): Rule<Name> {
+  return next => (exchange, request, context) => {
+    const resources = (request as Request<'alterConfigs'>).resources.map(one =>
+      isTopic(one) ? { ...one, configs: withClaimOwner(exchange, one.resourceName, one.configs, context) } : one
+    )
+    return next(exchange, { ...request, resources }, context)
+  }
 }
 
 const typeNames = new Map<number, string>([
@@ -62,12 +79,14 @@ export const configRules: Rules<ConfigApi> = {
     (resource, denial) => ({ ...resource, ...denial, configs: [] })
   ),
   alterConfigs: chain(
-    each('resources', 'resources', configures(AlterConfigs), (resource, denial) => ({ ...resource, ...denial })),
-    audited(changesOf, outcomesOf)
+    each('resources', 'resources', alters, (resource, denial) => ({ ...resource, ...denial })),
+    audited(changesOf, outcomesOf),
+    ownsClaims()
   ),
   incrementalAlterConfigs: chain(
-    each('resources', 'resources', configures(AlterConfigs), (resource, denial) => ({ ...resource, ...denial })),
-    audited(changesOf, outcomesOf)
+    each('resources', 'resources', alters, (resource, denial) => ({ ...resource, ...denial })),
+    audited(changesOf, outcomesOf),
+    ownsClaims()
   ),
   listConfigResources: whole(needs(DescribeConfigs, cluster), denial => ({ ...denial, configResources: [] }))
 }

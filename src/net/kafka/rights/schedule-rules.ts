@@ -1,12 +1,12 @@
 /**
  * The rules for schedules. The leader of the job queue filters the list, and decides about a schedule that is named
- * without its tube, and about the other tubes of a flow.
+ * without its tube, about the other tubes of a flow, and about a deletion by a writer, who must be the owner.
  */
 import { Operation, tubeResource } from '../../../base/domain/acl.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import { audited, type Change, changeOf } from './changes.ts'
-import { depending, named, type Need, needs, topic } from './needs.ts'
-import { chain, type Response, type Rules, whole } from './rule.ts'
+import { ErrorCode, errorName } from '../../../base/domain/error-code.ts'
+import { changeOf } from './changes.ts'
+import { depending, holds, named, type Need, needs, topic, unless } from './needs.ts'
+import { chain, type Request, type Response, type Rule, type Rules, whole } from './rule.ts'
 
 interface Place {
   readonly topic: string
@@ -22,29 +22,41 @@ function needsOn (topicOperation: Operation, tubeOperation: Operation): Need<Pla
   return depending(place => place.topic !== '' ? onTopic : place.tube !== '' ? onTube : byLeader)
 }
 
-const changes = (verb: string) => (request: Place & { readonly name: string }): Change[] => [
-  changeOf(topic, resourceOf(request), `${verb} the schedule ${request.name}`)
-]
+type ChangingApi = `schedule${'Set' | 'Delete' | 'Control'}`
 
-/** The client gets no error if there was no such schedule, but the audit log must not report a change. */
-const unlessFound = (
-  { schedules = [], isRepeated = false }: Response<'scheduleDelete'>,
-  _context: unknown,
-  changes: readonly Change[]
-) =>
-  schedules.length > 0 || isRepeated
-    ? []
-    : changes.map(({ name }) => ({ name, errorCode: ErrorCode.RESOURCE_NOT_FOUND }))
+/**
+ * Records a change when its response is known, because only that has the tube of a schedule that was named alone.
+ * @param verbOf  returns undefined for a request that changes nothing
+ */
+function audited<Name extends ChangingApi> (verbOf: (request: Request<Name>) => string | undefined): Rule<Name> {
+  return next => (exchange, request, context) => {
+    const verb = verbOf(request)
+    if (verb === undefined) return next(exchange, request, context)
+    const { topic: topicName, tube, name } = request as Request<ChangingApi>
+    exchange.outlivesClient = true
+    exchange.amend((response: Response<'scheduleDelete'>) => {
+      const { errorCode, schedules: [found] = [], isRepeated = false } = response
+      const place = resourceOf({ topic: topicName, tube: found?.tube ?? tube })
+      const { resource, detail } = changeOf(topic, place, `${verb} the schedule ${name}`)
+      // The client gets no error if there was no such schedule, but the audit log must not report a change.
+      const outcome = errorCode || (found !== undefined || isRepeated ? ErrorCode.NONE : ErrorCode.RESOURCE_NOT_FOUND)
+      const failure = outcome === ErrorCode.NONE ? undefined : errorName(outcome)
+      context.gateway.audit.change(exchange.session.caller, { api: exchange.api.name, resource, detail, failure })
+      return response
+    })
+    return next(exchange, request, context)
+  }
+}
 
 const read = needsOn(Operation.Read, Operation.Read)
 const write = needsOn(Operation.Write, Operation.Write)
 const alter = needsOn(Operation.Write, Operation.Alter)
 
-export const scheduleRules: Rules<`schedule${'Set' | 'Delete' | 'List' | 'Control'}`> = {
-  scheduleSet: chain<'scheduleSet'>(whole(needs(Operation.Write, resource), denial => denial), audited(changes('set'))),
+export const scheduleRules: Rules<ChangingApi | 'scheduleList'> = {
+  scheduleSet: chain<'scheduleSet'>(whole(needs(Operation.Write, resource), denial => denial), audited(() => 'set')),
   scheduleDelete: chain<'scheduleDelete'>(
-    whole(needsOn(Operation.Write, Operation.Delete), denial => denial),
-    audited(changes('delete'), unlessFound)
+    whole(unless(holds(Operation.Write, resource), needsOn(Operation.Write, Operation.Delete)), denial => denial),
+    audited(() => 'delete')
   ),
   scheduleList: whole<'scheduleList'>(read, denial => denial),
   scheduleControl: chain<'scheduleControl'>(
@@ -52,9 +64,6 @@ export const scheduleRules: Rules<`schedule${'Set' | 'Delete' | 'List' | 'Contro
       depending(({ action }) => action === 'show' ? read : action === 'trigger' ? write : alter),
       denial => denial
     ),
-    audited<'scheduleControl'>(
-      request => request.action === 'show' ? [] : changes(request.action)(request),
-      unlessFound
-    )
+    audited<'scheduleControl'>(({ action }) => action === 'show' ? undefined : action)
   )
 }

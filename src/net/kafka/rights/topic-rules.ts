@@ -8,6 +8,7 @@ import { namesToCreate } from '../requests/metadata.ts'
 import type { Exchange } from '../session.ts'
 import { allowedOperations, withClusterOperations } from './authorized-operations.ts'
 import { audited, changeOf, nameOrId, topicRows } from './changes.ts'
+import { mayClaim, withClaimOwner } from './claim-rules.ts'
 import {
   both,
   cluster,
@@ -123,7 +124,7 @@ export const topicRules: Rules<TopicApi> = {
     }))
   ),
   createTopics: chain(
-    each('topics', 'topics', creates, ({ name }, denial) => ({ name, ...denial, configs: [] })),
+    each('topics', 'topics', both(creates, mayClaim), ({ name }, denial) => ({ name, ...denial, configs: [] })),
     amended(({ topics }, exchange, context) => ({
       topics: topics.map(row =>
         row.errorCode !== ErrorCode.NONE || showsConfigs(exchange, row, context)
@@ -131,7 +132,14 @@ export const topicRules: Rules<TopicApi> = {
           : { ...row, topicConfigErrorCode: topic.errorCode, numPartitions: -1, replicationFactor: -1, configs: [] }
       )
     })),
-    audited(({ topics }) => topics.map(({ name }) => changeOf(topic, name)), ({ topics }) => topics)
+    audited(({ topics }) => topics.map(({ name }) => changeOf(topic, name)), ({ topics }) => topics),
+    next => (exchange, request, context) => {
+      const topics = request.topics.map(one => ({
+        ...one,
+        configs: withClaimOwner(exchange, one.name, one.configs, context)
+      }))
+      return next(exchange, { ...request, topics }, context)
+    }
   ),
   createPartitions: chain(
     each('topics', 'results', needs(Alter, topic), ({ name }, denial) => ({ name, ...denial })),

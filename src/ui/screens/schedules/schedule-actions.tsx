@@ -5,6 +5,7 @@ import { Action, onTopic, onTube, type Right } from '../../components/action.tsx
 import { Facts } from '../../components/basics.tsx'
 import { Input, Row, Select, type Values } from '../../components/fields.tsx'
 import { api } from '../../state/api.ts'
+import { useMe } from '../../state/me.ts'
 import { JobFields, jobIn, MessageFields, messageIn, type OfJobs, type OfMessages } from './schedule-content.tsx'
 import { Runs, TimingFields, timingIn, timingText } from './timing.tsx'
 
@@ -93,11 +94,12 @@ export function ControlSchedule ({ schedule, action }: { schedule: Schedule, act
 
 export function DeleteSchedule ({ schedule }: { schedule: Schedule }): VNode {
   const { name, topic, partition, tube } = schedule
+  const isOwner = useMe().principal === schedule.owner
   return <Action
     title={`Delete schedule ${name}`}
     submit='Delete schedule'
     isDestructive
-    needs={rightOn(targetOf(schedule), topic === null ? 'Delete' : 'Write')}
+    needs={rightOn(targetOf(schedule), topic === null && !isOwner ? 'Delete' : 'Write')}
     call={() =>
       topic === null
         ? api('DELETE /tubes/:tube/schedules/:name', { tube: tube!, name })

@@ -80,7 +80,11 @@ export function Schedules ({ of }: { of?: Target }): VNode {
               width: 216,
               value: row => row.nextRuns[0]?.atMs,
               cell: row =>
-                row.isPaused ? <Badge tone='warning'>paused</Badge> : lateMs(row) >= lateMsMin
+                row.suspension !== null
+                  ? <Badge tone='bad'>suspended</Badge>
+                  : row.isPaused
+                  ? <Badge tone='warning'>paused</Badge>
+                  : lateMs(row) >= lateMsMin
                   ? <Badge tone='bad'>{duration(lateMs(row))} late</Badge>
                   : row.nextRuns[0]?.localTime
             },
@@ -107,7 +111,7 @@ function TargetLink ({ schedule: { topic, tube } }: { schedule: Schedule }): VNo
 
 function Drawer ({ schedule, isLate }: { schedule: Schedule, isLate: boolean }): VNode {
   const { change } = useAddress()
-  const { name, topic, partition, tube, lastRun, isPaused } = schedule
+  const { name, topic, partition, tube, lastRun, isPaused, owner, suspension } = schedule
   const stored = usePolled<OfMessages | OfJobs>(
     topic === null
       ? api('GET /tubes/:tube/schedules/:name', { tube: tube!, name })
@@ -116,14 +120,18 @@ function Drawer ({ schedule, isLate }: { schedule: Schedule, isLate: boolean }):
   )
   return <Dialog kind='drawer' title={`Schedule ${name}`} onClose={() => change({ schedule: undefined })}>
     <div class='body'>
-      {isLate && <Notice tone='bad' title='The next run is overdue.'>
-        A schedule waits while the disk or the queue is full, and after an outage for its last run. See the{' '}
-        <a href={link('alerts')}>alerts</a>.
+      {suspension !== null && <Notice tone='bad' title='The schedule is suspended.'>
+        It does not run, because {suspension}. Restore the owner's rights, or edit the schedule to become its owner.
+      </Notice>}
+      {isLate && suspension === null && <Notice tone='bad' title='The next run is overdue.'>
+        A schedule waits while the disk or the queue is full or its owner is over its quota, and after an outage for its
+        last run. See the <a href={link('alerts')}>alerts</a>.
       </Notice>}
       <Facts
         facts={{
           'Sends to': <TargetLink schedule={schedule} />,
           Partition: partition,
+          Owner: owner,
           Timing: timingText(schedule),
           Size: bytes(schedule.bytes),
           'Catch-up window': duration(schedule.windowMs),

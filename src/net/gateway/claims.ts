@@ -1,0 +1,61 @@
+/**
+ * Decides whether a topic's claim on a group's failed messages counts. Operators redrive such a topic into the group
+ * with their own rights, so a claim needs those of a member: Read on the original topic and on the group.
+ *
+ * The claim of a topic whose name is derived from the group outlives its owner, because the group's other consumers
+ * write there. Any other claim lapses while its owner lacks the rights. A claim without an owner always counts.
+ */
+import { claimOwnerKey } from '../../base/config/topic-config.ts'
+import { Operation, ResourceType } from '../../base/domain/acl.ts'
+import { claimSetting, isDerivedName, parseClaim } from '../../base/domain/dead-letters.ts'
+import type { Owner } from '../../base/domain/owner.ts'
+import { isDeleted, type Secured } from './owner-rights.ts'
+
+interface Topic {
+  readonly name: string
+  readonly config: Readonly<Record<string, string>>
+}
+
+/** Returns a topic's settings without a claim that has lapsed, so that clients of any version disregard it. */
+export function settingsInForce (topic: Topic, gateway: Secured): Topic['config'] {
+  if (lapseOf(topic, gateway) === undefined) return topic.config
+  const { [claimSetting]: _lapsed, ...others } = topic.config
+  return others
+}
+
+/** Returns what `security status` says about a topic's claim, or undefined if nothing is amiss. */
+export function claimWarning (topic: Topic, gateway: Secured): string | undefined {
+  const { name, config: { [claimSetting]: value = '' } } = topic
+  const claim = parseClaim(value)
+  if (claim === undefined) return undefined
+  const subject = `the claim of topic ${name} on the failed messages of ${value.slice(0, 500)}`
+  if (ownerIn(topic) === undefined) {
+    const doubt = isDerivedName(name, claim) ? '' : ", and the topic's name does not belong to that group"
+    return `${subject} has no owner${doubt}; set ${claimSetting} again to own it, or remove that setting`
+  }
+  const lapse = lapseOf(topic, gateway)
+  return lapse && `${subject} does not count, because ${lapse}`
+}
+
+function lapseOf (topic: Topic, gateway: Secured): string | undefined {
+  const { rights } = gateway
+  const claim = rights && parseClaim(topic.config[claimSetting] ?? '')
+  const owner = claim && ownerIn(topic)
+  if (claim === undefined || owner === undefined) return undefined
+  const mayRead = rights!.shows(owner, Operation.Read, ResourceType.Topic, claim.topic) &&
+    rights!.shows(owner, Operation.Read, ResourceType.Group, claim.group)
+  const problem = isDeleted(owner, gateway) ? 'was deleted' : mayRead ? undefined : 'lacks Read on that topic or group'
+  return problem === undefined || isDerivedName(topic.name, claim)
+    ? undefined
+    : `its owner ${owner.principal} ${problem}`
+}
+
+/** While security is off, a client can store any text as the owner. */
+function ownerIn ({ config }: Topic): Owner | undefined {
+  try {
+    const owner = JSON.parse(config[claimOwnerKey] ?? '{}')
+    return typeof owner.principal === 'string' && typeof owner.host === 'string' ? owner : undefined
+  } catch {
+    return undefined
+  }
+}
