@@ -1,11 +1,13 @@
 /** Limits the open requests of the console's process, so that neither one user nor waiting requests can take all. */
 import type { Caller } from '../security/caller.ts'
-
-const openRequestsMax = 256
+import { SharedPool } from './shared-pool.ts'
 
 export class RequestSlots {
-  /** The number of open requests in each share. */
-  readonly #counts = new Map<string, number>()
+  readonly #pools = {
+    requests: new SharedPool(512, 8),
+    'long polls and streams': new SharedPool(256, 4),
+    'requests for files': new SharedPool(128)
+  }
 
   /**
    * Takes a slot until `signal` is aborted.
@@ -13,29 +15,14 @@ export class RequestSlots {
    * @returns why the request is rejected, or undefined if it has a slot
    */
   take (caller: Caller | undefined, waits: boolean, signal: AbortSignal): string | undefined {
-    const shares = new Map([['requests', openRequestsMax]])
-    if (waits) shares.set('long polls and streams', openRequestsMax / 2)
-    if (caller === undefined) shares.set('requests for files', openRequestsMax / 4)
-    // Clients without a login cannot be told apart, and may be all clients.
-    else if (caller.mechanism !== 'none' && caller.mechanism !== 'listener') {
-      shares.set(`requests of ${caller.principal}`, openRequestsMax / 2)
+    const kind = caller === undefined ? 'requests for files' : waits ? 'long polls and streams' : 'requests'
+    const pool = this.#pools[kind]
+    const owner = caller?.principal ?? 'the page'
+    if (!pool.take(owner, 1)) {
+      return `${pool.heldBy(owner)} ${kind} of ${owner} are open, which is its share of this broker now; ` +
+        'retry when one has ended'
     }
-    for (const [share, countMax] of shares) {
-      if (this.#count(share) >= countMax) {
-        return `${countMax} ${share} are open on this broker; retry when one has ended`
-      }
-    }
-    for (const share of shares.keys()) this.#counts.set(share, this.#count(share) + 1)
-    signal.addEventListener('abort', () => {
-      for (const share of shares.keys()) {
-        if (this.#count(share) === 1) this.#counts.delete(share)
-        else this.#counts.set(share, this.#count(share) - 1)
-      }
-    })
+    signal.addEventListener('abort', () => pool.release(owner, 1))
     return undefined
-  }
-
-  #count (share: string): number {
-    return this.#counts.get(share) ?? 0
   }
 }

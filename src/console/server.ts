@@ -8,14 +8,16 @@ import { delegationHeader, keyHeader, readDelegation } from '../security/delegat
 import { ClientCache } from './client-cache.ts'
 import type { Door, DoorEnv } from './door.ts'
 import { RequestSlots } from './request-slots.ts'
+import { SharedPool } from './shared-pool.ts'
 
 /** The memory for the bodies of all open requests. Short bodies do not count, so that uploads cannot block them. */
-const bodyBytesMax = 64 * 1024 * 1024
+const bodyPoolBytes = 128 * 1024 * 1024
+const bodyShareBytesMin = 4 * 1024 * 1024
 const shortBodyBytes = 64 * 1024
 /** The time in which a new connection must show the key. */
 const keyMsMax = 10_000
-/** A thread accepts headers of 8 KiB, and adds its own. */
-const headerBytesMax = 64 * 1024
+/** A thread accepts headers of 64 KiB, and adds its own. */
+const headerBytesMax = 128 * 1024
 
 export interface Apps {
   readonly api: Pick<Hono<DoorEnv>, 'fetch'>
@@ -29,7 +31,7 @@ export class ConsoleServer {
   readonly #slots = new RequestSlots()
   readonly #doors = new WeakMap<object, Door>()
   readonly #dispatch: ReturnType<typeof getRequestListener>
-  #bodyBytes = 0
+  readonly #bodies = new SharedPool(bodyPoolBytes, bodyShareBytesMin)
 
   constructor ({ api, pages }: Apps, key: string) {
     this.#key = Buffer.from(key)
@@ -59,7 +61,7 @@ export class ConsoleServer {
     response.once('close', () => ended.abort())
     const delegation = header === undefined ? undefined : readDelegation(String(header))
     const refusal = this.#slots.take(delegation?.caller, mayWait(request), signal)
-    const body = await this.#readBody(request, refusal === undefined, signal)
+    const body = await this.#readBody(request, delegation?.caller.principal ?? '', refusal === undefined, signal)
     if (signal.aborted) return
     if (body === undefined) return refuse(response, refusal ?? 'too many large requests are open on this broker; retry')
     if (delegation !== undefined) {
@@ -81,12 +83,17 @@ export class ConsoleServer {
    * miss a response while it is still sending.
    * @returns undefined if the body is not wanted, or there is no memory for it
    */
-  async #readBody (request: http.IncomingMessage, isWanted: boolean, signal: AbortSignal): Promise<Buffer | undefined> {
+  async #readBody (
+    request: http.IncomingMessage,
+    owner: string,
+    isWanted: boolean,
+    signal: AbortSignal
+  ): Promise<Buffer | undefined> {
     let chunks: Buffer[] | undefined = isWanted ? [] : undefined
     let bytes = 0
     let counted = 0
     const release = (): void => {
-      this.#bodyBytes -= counted
+      this.#bodies.release(owner, counted)
       counted = 0
       chunks = undefined
     }
@@ -95,9 +102,8 @@ export class ConsoleServer {
       bytes += chunk.length
       chunks?.push(chunk)
       if (chunks === undefined || bytes <= shortBodyBytes) continue
-      counted += chunk.length
-      this.#bodyBytes += chunk.length
-      if (this.#bodyBytes > bodyBytesMax) release()
+      if (this.#bodies.take(owner, chunk.length)) counted += chunk.length
+      else release()
     }
     return chunks && Buffer.concat(chunks.splice(0))
   }

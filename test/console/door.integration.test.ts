@@ -190,6 +190,15 @@ t.test('a route learns that its client has left, and waits for one that does not
   await until(() => seen.every(({ signal }) => signal.aborted))
 })
 
+t.test('a request may have 64 KiB of headers', async t => {
+  const { address } = await openDoor(t)
+  const long = 'a'.repeat(65_000)
+  for (const name of ['authorization', 'cookie', 'last-event-id']) {
+    t.equal((await send(address, '/api/echo', { headers: { [name]: long } })).status, 200, name)
+  }
+  t.equal((await send(address, `/api/echo?cursor=${long}`)).status, 200)
+})
+
 t.test('waiting requests leave room for others', async t => {
   const { address } = await openDoor(t)
   const polls = await Promise.all(Array.from({ length: 128 }, async () => await open(address, '/api/silent?wait=1s')))

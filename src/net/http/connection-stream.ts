@@ -8,12 +8,12 @@ import type { ListenerConfig } from '../../base/config/listeners.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { Connection, Receiver } from '../connection.ts'
 
-export const headerBytesMax = 8 * 1024
-/**
- * The most bytes that the parser gets at once, and the most before a request begins: the headers, plus the overhead
- * that Node does not count in their size.
- */
-const sliceBytes = 2 * headerBytesMax
+/** Tokens that list many groups, and the cookies of a company's other sites, take tens of kilobytes. */
+export const headerBytesMax = 64 * 1024
+/** The most bytes before a request begins: the headers, plus the overhead that Node does not count in their size. */
+const headBytesMax = 2 * headerBytesMax
+/** The most bytes that the parser gets at once. */
+const sliceBytes = 16 * 1024
 /** Longer than the minute for which load balancers reuse a connection, so that they are the ones to close it. */
 const idleMsMax = 75_000
 /** The time for which a client may read nothing of a response. */
@@ -135,7 +135,7 @@ export class ConnectionStream extends Duplex implements Receiver {
   }
 
   #feed (): void {
-    while (this.waits && this.#wantsBytes && this.#openCount <= 1 && this.#headBytes < sliceBytes) {
+    while (this.waits && this.#wantsBytes && this.#openCount <= 1 && this.#headBytes < headBytesMax) {
       const slice = this.#backlog.shift()!
       if (this.#openCount === 0) this.#headBytes += slice.length
       this.#wantsBytes = this.push(slice)

@@ -76,8 +76,8 @@ t.test('what is no HTTP, or too much of it, is said so and ends its connection',
       ['a header without a colon', 'GET / HTTP/1.1\r\nbad header without colon\r\n\r\n', 400],
       ['a version of its own', 'GET /health HTTP/9.9\r\n\r\n', 400],
       ['no host', 'GET /health HTTP/1.1\r\n\r\n', 400],
-      ['large headers', request('GET /health', `x: ${'a'.repeat(10_000)}\r\n`), 431],
-      ['a large path', request(`GET /${'a'.repeat(10_000)}`), 431]
+      ['large headers', request('GET /health', `x: ${'a'.repeat(66_000)}\r\n`), 431],
+      ['a large path', request(`GET /${'a'.repeat(66_000)}`), 431]
     ] as const
   ) {
     t.equal(statusOf(await server.ask(t, bytes)), status, name)

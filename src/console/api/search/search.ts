@@ -166,7 +166,7 @@ export class Search {
   }
 
   async #fetch (partition: number, offset: number, maxBytes: number): Promise<Uint8Array | undefined> {
-    const { cluster, signal } = this.#survey.door
+    const { cluster } = this.#survey.door
     const { name, partitions } = this.topic
     const { leader } = partitions[partition]!
     const limits = { maxWaitMs: 0, maxBytes, partitionMaxBytes: maxBytes, isolation: this.#isolation }
@@ -188,7 +188,7 @@ export class Search {
       }
     }, leader)
     if (denial !== undefined) throw denial
-    await pace(bytes?.length ?? 0, signal)
+    await pace(this.#survey.door, bytes?.length ?? 0)
     return bytes
   }
 }

@@ -102,7 +102,7 @@ async function* tailEvents (
         positions.set(partition, nextOffset)
       }
       if (text !== '') yield `${text}${id()}\n`
-      await pace(fetched.bytes.length, signal)
+      await pace(door, fetched.bytes.length)
     }
   }
 
