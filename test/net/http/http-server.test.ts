@@ -87,7 +87,7 @@ t.test('what is no HTTP, or too much of it, is said so and ends its connection',
 t.test('headers that do not end are refused once, however much comes behind', async t => {
   const server = await Server.open(t)
   await server.ask(t, request('GET /health')) // HTTP is loaded: what comes is looked at read by read
-  const response = await server.ask(t, `GET /health HTTP/1.1\r\nx: ${'a'.repeat(4 * readBytes)}`)
+  const response = await server.ask(t, `GET /health HTTP/1.1\r\nx: ${'a'.repeat(66_000 + 4 * readBytes)}`)
   t.equal(response, 'HTTP/1.1 431 Request Header Fields Too Large\r\ncontent-length: 0\r\nconnection: close\r\n\r\n')
 })
 

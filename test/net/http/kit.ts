@@ -73,7 +73,7 @@ export class Server implements ConnectionOwner {
   }
 
   handleHttp (connection: Connection, first: Uint8Array): void {
-    this.#http.serve(connection, first, plainListener, () => {})
+    this.#http.serve(connection, first, plainListener, () => true)
     first.fill(0) // as the next read would
   }
 
