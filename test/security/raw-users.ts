@@ -9,7 +9,7 @@ import type { SecurityFolder } from './kit.ts'
 import { logIn } from './raw-login.ts'
 
 const mechanism = 'SCRAM-SHA-256'
-const sharedPassword = 'the password of all test users'
+export const sharedPassword = 'the password of all test users'
 
 function assertSuccess (what: string, results: ReadonlyArray<{ readonly errorCode: number }>): void {
   const failed = results.find(({ errorCode }) => errorCode !== 0)

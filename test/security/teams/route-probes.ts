@@ -1,0 +1,177 @@
+/**
+ * A probe for each route of the HTTP API, and for each action that its path can name. A new route gets one without an
+ * entry here. That probe fails if the route needs a body, a new kind of parameter, or an exception.
+ */
+import assert from 'node:assert'
+import { text } from 'node:stream/consumers'
+import type { Endpoint } from '../../../src/console/api/schemas/endpoint.ts'
+import { sections } from '../../../src/console/api/sections.ts'
+import { httpRoutes } from '../../../src/net/http/http-server.ts'
+import { apis } from '../../../src/protocol/apis.ts'
+import { open } from '../../console/door-kit.ts'
+import { putParent, putSecret } from '../job-kit.ts'
+import { sharedPassword } from '../raw-users.ts'
+import { blue, type Outcome, type Probe, type Teams } from './teams.ts'
+
+interface Details {
+  readonly body?: object | string
+  readonly query?: string
+  /** The state of the job in the path. Default: delayed. */
+  readonly job?: 'reserved' | 'done' | 'parent'
+  /** Whether the request gets an empty topic, because it would spoil the shared one. */
+  readonly spoils?: true
+  /** Whether it is the ordinary work of a producer, consumer or worker, which the audit log leaves out. */
+  readonly isWork?: true
+  readonly owner?: Probe['owner']
+}
+
+const work = { isWork: true, body: 'secret' } as const
+const held = { job: 'reserved', isWork: true } as const
+const schedule = { every: '3650d' }
+const right = { principal: 'User:rare', operation: 'Read', resourceType: 'Topic', resourceName: blue }
+
+const details: Readonly<Record<string, Details>> = {
+  'POST /topics/:topic/messages': work,
+  'POST /topics/:topic/messages/batch': { ...work, body: { messages: [{ value: 'secret' }] } },
+  'POST /topics': { body: { name: `${blue}-created` } },
+  'DELETE /topics/:topic': { spoils: true },
+  'PATCH /topics/:topic/settings': { body: { 'retention.ms': '3650d' } },
+  'POST /topics/:topic/partitions': { spoils: true, body: { total: 3 } },
+  'POST /topics/:topic/truncate': { body: { below: 'end' } },
+  'POST /topics/:topic/release-slots': { spoils: true, owner: 'cluster', body: { oldProducersStopped: true } },
+  'POST /groups/:group/read': { ...work, body: { topic: blue } },
+  'PUT /groups/:group/offsets': { body: { offsets: [{ topic: blue, partition: 0, offset: 0 }] } },
+  'POST /groups/:group/reset': { body: { to: 'latest', topic: blue } },
+  'PATCH /topics/:topic/delayed/:id': { body: { delay: '2h' } },
+  'GET /tubes/:tube/search': { query: 'text=sec' },
+  'POST /tubes/:tube/jobs': work,
+  'POST /tubes/:tube/reserve': { isWork: true },
+  'PUT /tubes/:tube/limits': { body: { concurrency: 1000 } },
+  'POST /jobs/:id/finish': held,
+  'POST /jobs/:id/release': held,
+  'POST /jobs/:id/touch': held,
+  'PUT /jobs/:id/result': { ...held, ...work },
+  'PUT /jobs/:id/progress': { ...held, ...work },
+  'GET /jobs/:id/result': { job: 'done' },
+  'GET /jobs/:id/children': { job: 'parent' },
+  'POST /flows': { ...work, body: { tube: blue, children: [{ tube: blue }] } },
+  'GET /timetable': { query: 'every=1h' },
+  'PUT /topics/:topic/schedules/:name': { body: { every: '3000d', value: 'other' } },
+  'PUT /tubes/:tube/schedules/:name': { body: { every: '3000d', body: 'other' } },
+  'POST /dead-letters/:topic/:group/redrive': { body: { key: 'k' } },
+  'POST /dead-letters/:topic/:group/drop': { body: { all: true } },
+  'PUT /moves/:topic/:partition': { body: { to: [99] } },
+  'PUT /topics/:topic/partitions/:partition/leader': { body: { broker: 99 } },
+  'PUT /users/:name': { body: { password: sharedPassword } },
+  'POST /acls': { body: { acls: [right] } },
+  'DELETE /acls': { query: 'principal=User:rare' },
+  'GET /acls/explain': { query: String(new URLSearchParams(right)), owner: 'cluster' },
+  'PATCH /quotas': { body: { entity: { user: 'rare' }, values: { producer_byte_rate: 1 } } },
+  'GET /history': { query: `series=topic.bytesIn&key=${blue}` },
+  'POST /alerts/silences': { body: { duration: '1m' } },
+  'POST /login': { isWork: true, body: { user: 'red-app', password: sharedPassword } },
+  'POST /logout': { isWork: true }
+}
+
+let trials = 0
+
+export function routeProbes (teams: Teams): Probe[] {
+  const routes = Object.values(sections).flat().flatMap(({ endpoint }) =>
+    pathsOf(endpoint).map(path => ({ ...endpoint, path, base: '/api/v1' }))
+  )
+  const titles = routes.map(({ method, path }) => `${method} ${path}`)
+  assert.deepEqual(Object.keys(details).filter(title => !titles.includes(title)), [])
+  const pages = Array.from(httpRoutes, ([path, { isPublic }]) => (
+    { method: 'GET', path, base: '', right: isPublic ? 'none' : 'Describe on the cluster' }
+  ))
+  // Reads come first, and a resource is deleted after its parts.
+  const rank = ({ method, path }: Route): number => method === 'GET' ? 0 : method === 'DELETE' ? 1000 - path.length : 1
+  return [...routes, ...pages].sort((a, b) => rank(a) - rank(b)).map(route => probeOf(teams, route))
+}
+
+type Route = Readonly<Record<'method' | 'path' | 'base' | 'right', string>>
+
+function pathsOf ({ path, params = {} }: Endpoint): string[] {
+  const [name, choice] = Object.entries(params).find(([, { type }]) => type === 'picklist') ?? []
+  return (choice as { options: string[] } | undefined)?.options.map(one => path.replace(`:${name}`, one)) ?? [path]
+}
+
+function probeOf (teams: Teams, { method, path, base, right }: Route): Probe {
+  const title = `${method} ${path}`
+  const given = details[title] ?? {}
+  const { body = '', query, isWork = false } = given
+  const owner = given.owner ?? (right === 'none' ? 'nobody' : /^\w+ on the cluster/.test(right) ? 'cluster' : 'blue')
+  return {
+    title,
+    owner,
+    prepare: async member => {
+      // A user of its own identifies the request's lines in the audit log.
+      const user = `${member}-${++trials}`
+      await teams.addUser(member, user)
+      const url = await filled(teams, path, given) + (query === undefined ? '' : `?${query}`)
+      const request = `${url} ${JSON.stringify(body)}`
+      return async (): Promise<Outcome> => {
+        const reply = await open(teams.broker.address, base + url, { ...teams.httpLogin(user), method, body })
+        const status = reply.statusCode!
+        const isEndless = reply.headers['content-type']?.includes('event-stream') === true
+        const response = `${status} ${isEndless ? '' : await text(reply)}`
+        reply.destroy()
+        const isListing = owner === 'blue' && !path.includes(':') && !request.includes(blue)
+        const verdict = verdictOf(status, owner, isListing && !response.includes(blue))
+        const principal = `User:${user}`
+        const audit = verdict === 'refused' && status >= 400
+          ? { principal, outcome: 'denied' }
+          : status < 300 && method !== 'GET' && !isWork
+          ? { principal, event: 'change' }
+          : undefined
+        return { verdict, request, response, audit }
+      }
+    }
+  }
+}
+
+function verdictOf (status: number, owner: Probe['owner'], isHidden: boolean): Outcome['verdict'] {
+  if (status < 300) return isHidden ? 'refused' : 'served'
+  if (status === 403 || (status === 404 && owner === 'blue')) return 'refused'
+  // A single broker cannot be drained or removed, so these routes name one that does not exist.
+  return owner === 'cluster' && (status === 404 || status === 409) ? 'served' : 'failed'
+}
+
+/** Creates what a path names, and returns the path with its parameters. */
+async function filled (teams: Teams, path: string, { job, spoils }: Details): Promise<string> {
+  const { scene, asBlue, sdk } = teams
+  const topic = spoils === true ? (await scene.topic(`${blue}-spare`)).name : blue
+  const names = { topic, group: blue, tube: blue, partition: 0, offset: 2, name: 'rare', messageGroup: 'one' }
+  const values: Record<string, string | number> = { ...names, ownId: `own-${trials}`, id: 99 }
+  if (path.startsWith('/jobs/')) return await filledWithJob(teams, path, job)
+  if (path.startsWith('/transactions/')) values.id = blue
+  if (path.startsWith('/connections/')) values.id = `${scene.nodeId}.0.k0.0`
+  if (path.includes('/own-ids/')) await asBlue(`POST /tubes/${blue}/jobs?ownId=${values.ownId}`, 'secret')
+  if (path.includes('/schedules/')) {
+    const [kind, field] = path.startsWith('/tubes') ? ['tubes', 'body'] : ['topics', 'value']
+    await asBlue(`PUT /${kind}/${blue}/schedules/rare`, { ...schedule, [field]: 'secret' })
+  }
+  if (path.includes('/delayed')) {
+    const hold = path.endsWith('/release') ? `&hold=1h&ownId=${values.ownId}` : ''
+    values.id = (await asBlue(`POST /topics/${blue}/messages?delay=1h${hold}`, 'secret')).id
+  }
+  if (path.includes('/half')) {
+    const undecided = () => 'unknown' as const
+    const listener = { executeLocalTransaction: undecided, checkLocalTransaction: undecided }
+    await using producer = sdk.transactionProducer({ group: blue, topics: [blue], listener })
+    await producer.sendTransactional({ topic: blue, value: 'secret' })
+    values.id = (await asBlue(`GET /topics/${blue}/half`)).items[0].id
+  }
+  return path.replace(/:(\w+)/g, (_, name: string) => String(values[name] ?? assert.fail(`no value for :${name}`)))
+}
+
+async function filledWithJob ({ scene, kafka, asBlue }: Teams, path: string, job: Details['job']): Promise<string> {
+  if (job === undefined || job === 'parent') {
+    const id = job === 'parent' ? await putParent(scene.admin, blue) : await putSecret(scene.admin, blue, 3_600_000)
+    return path.replace(':id', String(id))
+  }
+  const { id } = await asBlue(`POST /tubes/${blue}/jobs?keep=1h&ttr=1h`, 'secret')
+  await kafka['blue-app'].call(apis.jobReserve, 0, { id, token: id })
+  if (job === 'done') await asBlue(`PUT /jobs/${id}/result?token=${id}`, 'secret')
+  return path.replace(':id', id) + (job === 'done' ? '' : `?token=${id}`)
+}
