@@ -24,6 +24,7 @@ import {
 import fc from '../properties.ts'
 import { anyMessage, everyMessage } from '../protocol/values.ts'
 import { until } from '../until.ts'
+import { jobLeader, putSecret } from './job-kit.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 import { allowing, connectAs, createAcls, createUsers, deleteAcls } from './raw-users.ts'
 
@@ -133,6 +134,29 @@ t.test('a long poll that a revocation ends has the error for the revoked topic a
   await deleteAcls(admin, revoked)
   t.same(errorsOf(await fetched), [NONE, denied])
   t.equal((await checked).topics[0]!.partitions[0]!.errorCode, denied)
+})
+
+t.test('a change of other rights ends no fetch session and no long poll', async t => {
+  await createTopic(admin, 'calm')
+  await jobLeader([admin])
+  const unused = allowing('calm', Read, 'open')
+  const ofGroup = allowing('calm', Write, 'calm', ResourceType.TransactionalId)
+  const acls = [unused, ofGroup, allowing('calm', Operation.All, 'calm'), allowing('calm', Read, ':tube:calm')]
+  const client = await userWith(t, 'calm', acls)
+  await until(async () => errorsOf(await fetchFrom(client, [{ topic: 'calm' }]))[0] === NONE)
+  const { sessionId } = await fetchFrom(client, [{ topic: 'calm' }], { sessionEpoch: 0 })
+  const fetched = fetchFrom(client, [], { sessionId, sessionEpoch: 1, ...forever })
+  const topics = [{ name: 'calm', partitions: [{ index: 0 }] }]
+  const checked = client.call(apis.halfCheck, 0, { groupId: 'calm', ...forever, topics })
+  const reserved = client.call(apis.jobReserve, 0, { tubes: ['calm'], token: 1, ...forever })
+  await until(async () => (await admin.call(apis.jobTubes, 0, { tube: 'calm' })).tubes[0]?.waiting === 1)
+  await deleteAcls(admin, [unused])
+  await deleteAcls(admin, [ofGroup])
+  await append(admin, 'calm', 0, batchOf(['news']))
+  await putSecret(admin, 'calm')
+  t.same([errorsOf(await fetched), (await reserved).jobs.length], [[NONE], 1])
+  t.equal((await checked).topics[0]!.partitions[0]!.errorCode, ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
+  t.equal((await fetchFrom(client, [], { sessionId, sessionEpoch: 2 })).errorCode, NONE)
 })
 
 t.test('a delayed message is delivered after its producer has lost the right', async t => {

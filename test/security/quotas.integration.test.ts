@@ -9,7 +9,9 @@ import type { QuotaEntity, QuotaValues } from '../../src/security/quota.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { RawClient } from '../broker/raw-client.ts'
 import { append, batchOf, createTopic, fetchFrom } from '../broker/requests.ts'
+import { LineClient } from '../net/beanstalk/line-client.ts'
 import { until } from '../until.ts'
+import { connectTo } from './job-kit.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
 
 t.setTimeout(600_000)
@@ -204,6 +206,30 @@ t.test('looking at waiting messages, jobs and schedules counts as consuming', as
     }
     t.same([await isThrottled({ ...plain, ...withContent }), await isThrottled(plain)], [true, false], api.name)
   }
+})
+
+t.test('a worker over its consume rate finishes its job, and its next reserve waits while the quota lasts', async t => {
+  const sdk = new RingMQ({ brokers: `127.0.0.1:${listener('root').port}` })
+  t.teardown(async () => await sdk.close())
+  for (let count = 0; count < 4; count++) await sdk.jobs().put('costly', value)
+  const client = await connectTo(t, listener('app').port)
+  const lines = new LineClient(connect(listener('jobs').port, '127.0.0.1'))
+  t.teardown(() => lines.socket.destroy())
+  await Promise.all([lines.ask('watch costly'), lines.ask('ignore default')])
+  const reserve = async (token: number) => (await client.call(apis.jobReserve, 0, { tubes: ['costly'], token })).jobs
+  let next!: Promise<unknown[]>
+  await t.test('while the quota is set', async t => {
+    await limit(t, { user: null }, { consumer_byte_rate: 1 })
+    const jobs = [{ id: (await reserve(1))[0]!.id, token: 1, to: 0 }]
+    t.has(await client.call(apis.jobFinish, 0, { jobs }), { throttleTimeMs: 0, jobs: [{ isDone: true }] })
+    t.equal(await lines.ask(`delete ${(await lines.ask('reserve')).split(' ')[1]}`), 'DELETED')
+    next = Promise.all([reserve(2), lines.ask('reserve')])
+    await until(async () => {
+      const { connections } = await roots[0]!.call(apis.listConnections, 0, { search: '', limit: 100 })
+      return connections.filter(({ throttleMs }) => throttleMs > 0).length >= 2
+    })
+  })
+  t.match(await next, [{ length: 1 }, /^RESERVED/])
 })
 
 t.test('request_percentage throttles any request', async t => {

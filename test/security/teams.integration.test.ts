@@ -8,7 +8,6 @@ import { join } from 'node:path'
 import t from 'tap'
 import { jobCommands } from '../../src/base/metrics/metrics.ts'
 import { timingOf } from '../../src/client/schedule-timing.ts'
-import { BrokerStorage, JobQueue } from '../../src/jobs/index.ts'
 import { rules } from '../../src/net/kafka/rights/rules.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { apiOf } from '../console/api/kit.ts'
@@ -71,13 +70,15 @@ t.test("red can neither read nor change what is blue's", async t => {
     // A route costs the most, so only the user with the most rights tries it.
     for (const member of routes.includes(probe) ? intruders.slice(-1) : intruders) {
       const send = await probe.prepare(member)
-      const before = await stateOfBlue(teams)
+      const before = await stateOfBlue(scene)
       const { verdict, request, response, audit } = await send()
       if (verdict !== (probe.owner === 'nobody' ? 'served' : 'refused')) problems.push(`${verdict}: ${response}`)
-      if (response.includes('secret') || (response.includes(blue) && !request.includes(blue))) {
+      if (/secret\b/.test(response) || (response.includes(blue) && !request.includes(blue))) {
         problems.push(`reveals: ${response}`)
       }
-      if (await stateOfBlue(teams) !== before) problems.push("changes blue's state")
+      for (const [i, after] of (await stateOfBlue(scene)).entries()) {
+        if (after !== before[i]) problems.push(`changes ${before[i]} to ${after}`)
+      }
       if (audit !== undefined) audits.push([probe.title, audit])
     }
     t.same(problems, [], probe.title)
@@ -130,7 +131,7 @@ t.test("red cannot reach blue's tube or dead letters through something of its ow
     t.equal((await asRed('POST /flows', { tube: red, children })).status, status)
     t.equal((await asRed(`PUT /tubes/${red}/schedules/flow`, { every: '3650d', children })).status, status)
     const settings = { 'ringmq.retry.of': `${team}/${team}` }
-    t.equal((await asRed('POST /topics', { name: `${red}-claim`, settings })).status, status)
+    t.equal((await asRed('POST /topics', { name: `${red}-claims-${team}`, settings })).status, status)
   }
 })
 
@@ -147,14 +148,7 @@ t.test('reserving a buried, delayed or paused job by its id needs what a kick ne
   }
 })
 
-t.test('the job library tells a denial from other failures', async t => {
-  await using queue = new JobQueue({ storage: new BrokerStorage(teams.login('red-app')) })
-  const error = await queue.put({ topic: blue, body: 'x' }).catch(error => error)
-  t.same([error.code, error.isDenied], ['STORAGE_FAILED', true])
-})
-
 t.test('the audit log has every refusal and every change', async t => {
-  await teams.sdk.close()
   await teams.broker.close()
   const lines = readFileSync(join(teams.logDir, 'audit.log'), 'utf8').trim().split('\n').map(line => JSON.parse(line))
   const changing = Object.keys(rules).filter(api => !unaudited.some(pattern => pattern.test(api)))

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type AclFlags, aclsIn, flagsOf, principalIn } from '../../../src/cli/acl/acl-flags.ts'
-import { sharedAcls } from '../../../src/cli/acl/roles.ts'
+import { aclsOfRole, overlappingIds, sharedAcls } from '../../../src/cli/acl/roles.ts'
 
 const aclsOf = (flags: AclFlags) => aclsIn(flags, principalIn({ user: 'shop', ...flags })!)
 const texts = (flags: AclFlags): string[] =>
@@ -57,4 +57,16 @@ t.test('revoking a role keeps what other roles need', async t => {
   t.strictSame(kept(consumer, { operation: ['Write'], topic: 'a' }), ['DescribeConfigs a'])
   t.strictSame(kept(consumer, { role: 'worker', tube: ['a'] }), [])
   t.strictSame(kept({ role: 'producer', topic: 'a' }, { operation: ['Write'], topic: 'b' }), ['Write shop/'])
+})
+
+t.test('a grant finds the users whose transactional ids overlap with its own', async t => {
+  const consumer = (user: string, group: string) =>
+    aclsOfRole('consumer', { principal: `User:${user}`, topic: ['orders'], group: [group] })
+  const all = [
+    ...consumer('colleague', 'billing'),
+    ...consumer('apart', 'billing-eu'),
+    ...consumer('nested', 'billing/eu'),
+    ...aclsOfRole('producer', { principal: 'User:billing', topic: ['bills'] })
+  ]
+  t.same(overlappingIds(consumer('new', 'billing'), all).map(acl => acl.principal), ['User:nested', 'User:billing'])
 })

@@ -207,3 +207,14 @@ t.test('a client certificate is the login on a listener that takes one', async t
   const tls = { ca: folder.ca, ...await folder.clientCertificate('sensor', -1000) }
   t.match(await other.firstFailure(t, { tls }), { message: 'rejects the client certificate' })
 })
+
+t.test('submitter: a program cancels its job and waits for it, and a producer learns that it may not', async t => {
+  await using queue = new JobQueue({ storage: new BrokerStorage(await stage.addUser('website')) })
+  await stage.grant('website', 'producer', { tube: ['exports'] })
+  await queue.start()
+  const id = await queue.put('exports', 'x', { keep: '1h' })
+  const error = await queue.cancel(id).catch(error => error)
+  t.match([error.code, error.isDenied, error.message], ['STORAGE_FAILED', true, /Delete/])
+  await stage.grant('website', 'submitter', { tube: ['exports'] })
+  t.match(await Promise.all([queue.waitFor(id), queue.cancel(id)]), [{ state: 'cancelled' }, true])
+})

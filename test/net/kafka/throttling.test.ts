@@ -6,12 +6,14 @@ import { apis } from '../../../src/protocol/apis.ts'
 import { entityKey } from '../../../src/security/quota.ts'
 
 function setUp () {
-  const state = { nowMs: 1, debtMs: 0, served: 0, closeReason: '' }
+  const state = { nowMs: 1, debtMs: 0, served: 0, closeReason: '', revision: 0 }
   const entity = { user: 'app' }
   const throttle = new Throttle(
     {
       stored: new Map([[entityKey(entity), { entity, values: { producer_byte_rate: 1 } }]]),
-      revision: 0,
+      get revision () {
+ return state.revision
+},
       nowMs: () => state.nowMs,
       later: () => () => {},
       charge: () => state.debtMs,
@@ -32,7 +34,7 @@ function setUp () {
     state.debtMs = debtMs
     return handleWithQuotas(() => ++state.served > 0, exchange, undefined, undefined, 1)
   }
-  return { state, offer }
+  return { state, offer, throttle }
 }
 
 const deep = 10 * throttleMsMax
@@ -48,4 +50,14 @@ t.test('each request has its own time to wait', async t => {
   const { state, offer } = setUp()
   t.same([offer(0, deep), offer(throttleMsMax - 1, 0), offer(throttleMsMax, deep)], [false, true, false])
   t.same([state.served, state.closeReason], [1, ''])
+})
+
+t.test('a change of the quotas shortens a throttle to the debt that is left', async t => {
+  const { state, offer, throttle } = setUp()
+  offer(0, 20_000)
+  for (const debtMs of [20_000, 500, 0]) {
+    state.debtMs = debtMs
+    state.revision++
+    t.equal(throttle.remainingMs, debtMs)
+  }
 })

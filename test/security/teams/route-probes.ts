@@ -6,6 +6,7 @@ import assert from 'node:assert'
 import { text } from 'node:stream/consumers'
 import type { Endpoint } from '../../../src/console/api/schemas/endpoint.ts'
 import { sections } from '../../../src/console/api/sections.ts'
+import { RingMQ } from '../../../src/index.ts'
 import { httpRoutes } from '../../../src/net/http/http-server.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { open } from '../../console/door-kit.ts'
@@ -93,7 +94,7 @@ type Route = Readonly<Record<'method' | 'path' | 'base' | 'right', string>>
 
 function pathsOf ({ path, params = {} }: Endpoint): string[] {
   const [name, choice] = Object.entries(params).find(([, { type }]) => type === 'picklist') ?? []
-  return (choice as { options: string[] } | undefined)?.options.map(one => path.replace(`:${name}`, one)) ?? [path]
+  return (choice as { options: string[] } | undefined)?.options.map(one => path.replace(new RegExp(`:${name}\\b`), one)) ?? [path]
 }
 
 function probeOf (teams: Teams, { method, path, base, right }: Route): Probe {
@@ -139,7 +140,7 @@ function verdictOf (status: number, owner: Probe['owner'], isHidden: boolean): O
 
 /** Creates what a path names, and returns the path with its parameters. */
 async function filled (teams: Teams, path: string, { job, spoils }: Details): Promise<string> {
-  const { scene, asBlue, sdk } = teams
+  const { scene, asBlue, login } = teams
   const topic = spoils === true ? (await scene.topic(`${blue}-spare`)).name : blue
   const names = { topic, group: blue, tube: blue, partition: 0, offset: 2, name: 'rare', messageGroup: 'one' }
   const values: Record<string, string | number> = { ...names, ownId: `own-${trials}`, id: 99 }
@@ -158,7 +159,8 @@ async function filled (teams: Teams, path: string, { job, spoils }: Details): Pr
   if (path.includes('/half')) {
     const undecided = () => 'unknown' as const
     const listener = { executeLocalTransaction: undecided, checkLocalTransaction: undecided }
-    await using producer = sdk.transactionProducer({ group: blue, topics: [blue], listener })
+    await using sdk = new RingMQ(login('blue-app'))
+    const producer = sdk.transactionProducer({ group: blue, topics: [blue], listener })
     await producer.sendTransactional({ topic: blue, value: 'secret' })
     values.id = (await asBlue(`GET /topics/${blue}/half`)).items[0].id
   }

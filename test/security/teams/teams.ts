@@ -4,6 +4,7 @@
  */
 import { connect } from 'node:net'
 import type { Test } from 'tap'
+import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { aclsOfRole, clusterPattern, patternOf } from '../../../src/cli/acl/roles.ts'
 import { retryNames } from '../../../src/client/retries/retry-names.ts'
 import type { Acl } from '../../../src/index.ts'
@@ -44,7 +45,7 @@ export interface Outcome {
   readonly request: string
   readonly response: string
   /** The fields of a line that the audit log must have. */
-  readonly audit?: Readonly<Record<string, string>> | undefined
+  readonly audit?: Readonly<Record<string, string | undefined>> | undefined
 }
 
 function aclsOf (member: Member, user: string): Acl[] {
@@ -107,16 +108,18 @@ export async function openTeams (t: Test) {
   })
   await until(async () => (await asBlue(`GET /groups/${blue}`)).partitions[0]?.committed === 3)
   await until(async () => (await asBlue(`GET /dead-letters/${blue}/${blue}/letters`)).items.length === 2)
-  await consumer.close()
+  await sdk.close()
   await running
-  return { broker, logDir, scene, kafka, sdk, asBlue, addUser, reconnect, beanstalkd, httpLogin, login }
+  // A partition loads its schedules with the first request for them.
+  await until(async () => !(await stateOfBlue(scene)).join().includes(`"errorCode":${ErrorCode.NOT_LEADER_OR_FOLLOWER},`))
+  return { broker, logDir, scene, kafka, asBlue, addUser, reconnect, beanstalkd, httpLogin, login }
 }
 
 /** These fields change with time alone. */
 const unsteady = new Set(['oldestReadyMs', 'pauseLeftMs', 'using', 'watching'])
 
 /** Returns all that blue has, and the settings of the cluster that could harm it. */
-export async function stateOfBlue ({ scene: { admin } }: Teams): Promise<string> {
+export async function stateOfBlue ({ admin }: Scene): Promise<string[]> {
   const isBlue = ({ name }: { name: string | null }): boolean => name!.startsWith(blue)
   const offsets = (timestamp: number) =>
     [blue, retryNames(blue, blue).deadLetters].map(name => ({
@@ -140,5 +143,5 @@ export async function stateOfBlue ({ scene: { admin } }: Teams): Promise<string>
     admin.call(apis.jobTubes, 0, {}).then(({ tubes }) => tubes.filter(isBlue)),
     admin.call(apis.describeClientQuotas, 1, { components: [], strict: false })
   ])
-  return JSON.stringify(parts, (key, value) => unsteady.has(key) ? undefined : value)
+  return parts.map(part => JSON.stringify(part, (key, value) => unsteady.has(key) ? undefined : value))
 }
