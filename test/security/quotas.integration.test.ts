@@ -208,7 +208,7 @@ t.test('looking at waiting messages, jobs and schedules counts as consuming', as
   }
 })
 
-t.test('a worker over its consume rate finishes its job, and its next reserve waits while the quota lasts', async t => {
+t.test('a worker over its consume rate finishes its job, and gets no other while the quota lasts', async t => {
   const sdk = new RingMQ({ brokers: `127.0.0.1:${listener('root').port}` })
   t.teardown(async () => await sdk.close())
   for (let count = 0; count < 4; count++) await sdk.jobs().put('costly', value)
@@ -217,19 +217,20 @@ t.test('a worker over its consume rate finishes its job, and its next reserve wa
   t.teardown(() => lines.socket.destroy())
   await Promise.all([lines.ask('watch costly'), lines.ask('ignore default')])
   const reserve = async (token: number) => (await client.call(apis.jobReserve, 0, { tubes: ['costly'], token })).jobs
-  let next!: Promise<unknown[]>
+  let next!: Promise<string>
   await t.test('while the quota is set', async t => {
     await limit(t, { user: null }, { consumer_byte_rate: 1 })
     const jobs = [{ id: (await reserve(1))[0]!.id, token: 1, to: 0 }]
     t.has(await client.call(apis.jobFinish, 0, { jobs }), { throttleTimeMs: 0, jobs: [{ isDone: true }] })
     t.equal(await lines.ask(`delete ${(await lines.ask('reserve')).split(' ')[1]}`), 'DELETED')
-    next = Promise.all([reserve(2), lines.ask('reserve')])
+    t.same(await reserve(2), [])
+    next = lines.ask('reserve')
     await until(async () => {
       const { connections } = await roots[0]!.call(apis.listConnections, 0, { search: '', limit: 100 })
-      return connections.filter(({ throttleMs }) => throttleMs > 0).length >= 2
+      return connections.some(({ principal, throttleMs }) => principal === 'User:worker' && throttleMs > 0)
     })
   })
-  t.match(await next, [{ length: 1 }, /^RESERVED/])
+  t.match([await next, await reserve(3)], [/^RESERVED/, { length: 1 }])
 })
 
 t.test('request_percentage throttles any request', async t => {

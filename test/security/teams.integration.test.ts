@@ -11,6 +11,7 @@ import { timingOf } from '../../src/client/schedule-timing.ts'
 import { rules } from '../../src/net/kafka/rights/rules.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { apiOf } from '../console/api/kit.ts'
+import { until } from '../until.ts'
 import { apiCases, commandCases } from './job-cases.ts'
 import { putSecret, succeeded } from './job-kit.ts'
 import { casesOf } from './rights/case.ts'
@@ -28,7 +29,11 @@ const changingCases = [
     'a setting': {
       needs: ['Topic AlterConfigs'],
       request: ({ name }) => ({
-        resources: [{ resourceType: 2, resourceName: name, configs: [{ name: 'retention.ms', value: '9999999999999' }] }],
+        resources: [{
+          resourceType: 2,
+          resourceName: name,
+          configs: [{ name: 'retention.ms', value: '9999999999999' }]
+        }],
         validateOnly: false
       })
     }
@@ -86,7 +91,11 @@ t.test("red can neither read nor change what is blue's", async t => {
 })
 
 t.test('the same requests succeed for their owners', async t => {
-  const owners: Record<Probe['owner'], Member[]> = { blue: ['blue-app', 'blue-lead'], cluster: ['operator'], nobody: [] }
+  const owners: Record<Probe['owner'], Member[]> = {
+    blue: ['blue-app', 'blue-lead'],
+    cluster: ['operator'],
+    nobody: []
+  }
   for (const { title, owner, prepare } of probes) {
     let outcome: Outcome | undefined
     for (const member of owners[owner]) if (outcome?.verdict !== 'served') outcome = await (await prepare(member))()
@@ -133,6 +142,23 @@ t.test("red cannot reach blue's tube or dead letters through something of its ow
     const settings = { 'ringmq.retry.of': `${team}/${team}` }
     t.equal((await asRed('POST /topics', { name: `${red}-claims-${team}`, settings })).status, status)
   }
+})
+
+t.test("red's long polls leave HTTP slots for blue", async t => {
+  const [asRed, tube] = [apiOf(teams.broker.address, teams.httpLogin('red-app')), `${red}-polled`]
+  const waiting = async () => (await scene.admin.call(apis.jobTubes, 0, { tube })).tubes[0]?.waiting ?? 0
+  const polls: Array<Promise<unknown>> = []
+  const statuses: number[] = []
+  while (statuses.length === 0 && polls.length < 1000) {
+    for (let count = 0; count < 16; count++) {
+      polls.push(asRed(`POST /tubes/${tube}/reserve?wait=60s`).then(({ status }) => statuses.push(status)))
+    }
+    await until(async () => await waiting() + statuses.length >= polls.length)
+  }
+  t.equal(statuses[0], 429)
+  await putSecret(scene.admin, `${blue}-polled`)
+  t.match(await teams.asBlue(`POST /tubes/${blue}-polled/reserve?wait=60s`), { items: { length: 1 } })
+  await Promise.all([...polls, ...polls.map(async () => await putSecret(scene.admin, tube))])
 })
 
 t.test('reserving a buried, delayed or paused job by its id needs what a kick needs', async t => {

@@ -96,7 +96,6 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     else if (isRead(bytes, start)) {
       this.#reads = true
       throttle.holdRead()
-      throttle.holdIfExhausted('consumer_byte_rate')
     }
     if (!throttle.admits()) return false
     const startedMs = throttle.beginWork()

@@ -130,15 +130,24 @@ export class Throttle {
    * must be able to finish in time what it has received.
    */
   chargeRead (bytes: number): void {
-    const debtMs = this.spend('consumer_byte_rate', bytes)
-    if (debtMs > 0) this.#readAtMs = this.#host.nowMs() + debtMs
+    this.spend('consumer_byte_rate', bytes)
+    this.#readAtMs = 0
   }
 
-  /** Throttles the connection before such a read, if the last one has left a debt. */
+  /** Returns 0, or the time until such a read may try again. It waits only for the debt that its first try has met. */
+  readDelayMs (): number {
+    if (!this.#limits.has('consumer_byte_rate')) return 0
+    const nowMs = this.#host.nowMs()
+    if (this.#readAtMs === 0) {
+      this.#readAtMs = nowMs + this.spend('consumer_byte_rate', 0)
+      if (this.#readAtMs > nowMs) this.#host.countThrottle('consumer_byte_rate')
+    }
+    return Math.min(Math.max(0, Math.ceil(this.#readAtMs - nowMs)), recheckMs)
+  }
+
+  /** Throttles the connection for that time. */
   holdRead (): void {
-    if (this.#readAtMs === 0) return
-    this.#throttle('consumer_byte_rate', Math.max(0, this.#readAtMs - this.#host.nowMs()))
-    this.#readAtMs = 0
+    this.#throttle('consumer_byte_rate', this.readDelayMs())
   }
 
   /**

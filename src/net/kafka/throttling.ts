@@ -38,11 +38,7 @@ export function handleWithQuotas<Exchange extends Throttled, Request, Context> (
 ): boolean {
   const throttle = exchange.session.throttle!
   const isProducing = producing.has(exchange.api)
-  const isTaking = takesWork(exchange.api, request)
-  if (isTaking) throttle.holdRead()
-  if (isTaking && !throttle.admits()) return false
-  const isReading = isTaking || asksForContent(exchange.api, request)
-  const quota = isProducing ? 'producer_byte_rate' : isReading && 'consumer_byte_rate'
+  const quota = isProducing ? 'producer_byte_rate' : asksForContent(exchange.api, request) && 'consumer_byte_rate'
   if (quota && throttle.holdIfExhausted(quota) && !throttle.admits()) {
     // The client has timed out by now, which a paused socket does not show. Each of its retries would leave another
     // request that holds memory, and that is later stored and charged after the client has given up.
@@ -83,6 +79,8 @@ export function throttleResponse (throttle: Throttle, exchange: Throttled): void
 /** Whether a request reads stored bodies, which it could do again and again, as a fetch can. */
 function asksForContent (api: AnyApi, request: unknown): boolean {
   if (api === apis.delayedQuery) return (request as RequestOf<typeof apis.delayedQuery>).withContent
+  if (api === apis.jobWait || api === apis.jobChildren || api === apis.halfCheck) return true
+  if (api === apis.jobReserve) return (request as RequestOf<typeof apis.jobReserve>).id !== 0
   if (api === apis.jobFind) return (request as RequestOf<typeof apis.jobFind>).withBody
   return api === apis.scheduleControl && (request as RequestOf<typeof apis.scheduleControl>).action === 'show'
 }
@@ -107,12 +105,7 @@ function consumedBytes ({ api, response }: Throttled): number {
   return bytes
 }
 
-/** Whether a request reads jobs, their results or check-backs, which the client must then act on in time. */
-function takesWork (api: AnyApi, request: unknown): boolean {
-  if (api === apis.jobReserve) return !(request as RequestOf<typeof apis.jobReserve>).endsWait
-  return api === apis.jobWait || api === apis.jobChildren || api === apis.halfCheck
-}
-
+/** Returns the size of the jobs, results or check-backs in a response, which the client must act on in time. */
 function takenBytes ({ api, response }: Throttled): number {
   let bytes = 0
   if (api === apis.jobReserve) {

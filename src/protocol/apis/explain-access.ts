@@ -18,7 +18,9 @@ export const explainAccess = defineApi({
     /** The resource type and the operation have the codes of the ACL APIs. */
     resourceType: int8(),
     resourceName: string(),
-    operation: int8()
+    operation: int8(),
+    /** Whether the client refuses a call of its own if it lacks the right, so that the broker audits the denial. */
+    isAttempt: bool().tagged(0)
   },
   response: {
     throttleTimeMs: int32().or(0),

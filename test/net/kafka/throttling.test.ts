@@ -12,8 +12,8 @@ function setUp () {
     {
       stored: new Map([[entityKey(entity), { entity, values: { producer_byte_rate: 1 } }]]),
       get revision () {
- return state.revision
-},
+        return state.revision
+      },
       nowMs: () => state.nowMs,
       later: () => () => {},
       charge: () => state.debtMs,

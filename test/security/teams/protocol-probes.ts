@@ -47,6 +47,8 @@ export function jobProbe (teams: Teams, one: ApiCase | CommandCase): Probe {
   const title = 'api' in one ? `${one.api} ${JSON.stringify(one.request(sample))}` : one.line(sample)
   const isChange = one.needs === 'Alter' || one.needs === 'Delete' || /^bury|"to":2/.test(title)
   const isListing = /^(list-tubes|jobTubes \{\})$/.test(title)
+  // A connection uses the tube that it has named even after a denial, so that its puts go nowhere else.
+  const namesTube = /TUBE|list-tube-used/.test(title)
   const owner = one.needs === undefined ? 'nobody' : one.needs === 'cluster Describe' ? 'cluster' : 'blue'
   return {
     title,
@@ -61,11 +63,15 @@ export function jobProbe (teams: Teams, one: ApiCase | CommandCase): Probe {
       return async (): Promise<Outcome> => {
         const response = await send()
         const text = response.replaceAll(tube, 'TUBE')
-        const verdict = owner === 'nobody' || one.allowed.test(text) ? 'served' : one.denied!.test(text) ? 'refused' : 'failed'
+        const verdict = owner === 'nobody' || one.allowed.test(text)
+          ? 'served'
+          : one.denied!.test(text)
+          ? 'refused'
+          : 'failed'
         const isAudited = owner === 'blue' && (verdict === 'served' ? isChange : !isListing)
         const outcome = verdict === 'served' ? 'done' : 'denied'
         const audit = isAudited ? { outcome, principal: `User:${member}`, resource: `Topic::tube:${tube}` } : undefined
-        return { verdict, request: title.replaceAll('TUBE', tube), response, audit }
+        return { verdict, request: namesTube ? tube : title, response, audit }
       }
     }
   }

@@ -9,6 +9,7 @@ import { sections } from '../../../src/console/api/sections.ts'
 import { RingMQ } from '../../../src/index.ts'
 import { httpRoutes } from '../../../src/net/http/http-server.ts'
 import { apis } from '../../../src/protocol/apis.ts'
+import { apiOf, okOf } from '../../console/api/kit.ts'
 import { open } from '../../console/door-kit.ts'
 import { putParent, putSecret } from '../job-kit.ts'
 import { sharedPassword } from '../raw-users.ts'
@@ -94,7 +95,9 @@ type Route = Readonly<Record<'method' | 'path' | 'base' | 'right', string>>
 
 function pathsOf ({ path, params = {} }: Endpoint): string[] {
   const [name, choice] = Object.entries(params).find(([, { type }]) => type === 'picklist') ?? []
-  return (choice as { options: string[] } | undefined)?.options.map(one => path.replace(new RegExp(`:${name}\\b`), one)) ?? [path]
+  return (choice as { options: string[] } | undefined)?.options.map(one =>
+    path.replace(new RegExp(`:${name}\\b`), one)
+  ) ?? [path]
 }
 
 function probeOf (teams: Teams, { method, path, base, right }: Route): Probe {
@@ -146,7 +149,14 @@ async function filled (teams: Teams, path: string, { job, spoils }: Details): Pr
   const values: Record<string, string | number> = { ...names, ownId: `own-${trials}`, id: 99 }
   if (path.startsWith('/jobs/')) return await filledWithJob(teams, path, job)
   if (path.startsWith('/transactions/')) values.id = blue
-  if (path.startsWith('/connections/')) values.id = `${scene.nodeId}.0.k0.0`
+  if (path.startsWith('/connections/')) {
+    await teams.beanstalkd('blue-app').ask('list-tube-used')
+    const { items } = await okOf(apiOf(teams.broker.address, teams.httpLogin('operator')))(
+      'GET /connections?search=blue-app&limit=1000'
+    )
+    values.id = items.find(({ listener }: { listener: string }) => listener === 'blue-app').id
+  }
+  if (path.endsWith('/kick')) await asBlue(`POST /jobs/${await putSecret(scene.admin, blue)}/bury`)
   if (path.includes('/own-ids/')) await asBlue(`POST /tubes/${blue}/jobs?ownId=${values.ownId}`, 'secret')
   if (path.includes('/schedules/')) {
     const [kind, field] = path.startsWith('/tubes') ? ['tubes', 'body'] : ['topics', 'value']

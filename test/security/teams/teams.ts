@@ -52,14 +52,16 @@ function aclsOf (member: Member, user: string): Acl[] {
   const name = member.startsWith('red') ? red : blue
   const principal = `User:${user}`
   const [topic, group, tube] = [[name], [name], [`${name}*`]]
-  const prefix = member === 'operator' ? '*' : `${name}*`
+  const prefix = member === 'operator' ? 'team-*' : `${name}*`
   const owned = member.endsWith('app') ? [] : [
     ...(['Topic', 'Group', 'TransactionalId'] as const).map(type => patternOf(type, prefix)),
     member === 'operator' ? clusterPattern : patternOf('Topic', `:tube:${prefix}`)
   ]
   return [
     ...aclsOfRole('producer', { principal, topic, tube, transactionalId: [name] }),
-    ...(['consumer', 'retrying-consumer', 'redrive'] as const).flatMap(role => aclsOfRole(role, { principal, topic, group })),
+    ...(['consumer', 'retrying-consumer', 'redrive'] as const).flatMap(role =>
+      aclsOfRole(role, { principal, topic, group })
+    ),
     ...(['worker', 'submitter'] as const).flatMap(role => aclsOfRole(role, { principal, tube })),
     ...owned.map(pattern => ({ principal, operation: 'All' as const, ...pattern }))
   ]
@@ -71,7 +73,14 @@ export type Teams = Awaited<ReturnType<typeof openTeams>>
 export async function openTeams (t: Test) {
   const [folder, logDir] = [await securityFolder(t), await temporaryFolder(t)]
   const listeners = members.map(member => fixedListener(member, 'jobs', member))
-  const broker = await openSecuredBroker(t, folder, { threads: 1, httpConsole: 'auto', logFlush: 'os', logDir, listeners })
+  const broker = await openSecuredBroker(t, folder, {
+    threads: 1,
+    httpConsole: 'auto',
+    logFlush: 'os',
+    monitorIntervalMs: 10_000,
+    logDir,
+    listeners
+  })
   const scene = await Scene.open(broker.address, folder, 'team', [])
   t.teardown(() => scene.close())
   await jobLeader([scene.admin])
@@ -111,7 +120,9 @@ export async function openTeams (t: Test) {
   await sdk.close()
   await running
   // A partition loads its schedules with the first request for them.
-  await until(async () => !(await stateOfBlue(scene)).join().includes(`"errorCode":${ErrorCode.NOT_LEADER_OR_FOLLOWER},`))
+  await until(async () =>
+    !(await stateOfBlue(scene)).join().includes(`"errorCode":${ErrorCode.NOT_LEADER_OR_FOLLOWER},`)
+  )
   return { broker, logDir, scene, kafka, asBlue, addUser, reconnect, beanstalkd, httpLogin, login }
 }
 

@@ -25,7 +25,8 @@ export async function explainDenial (
     host: null,
     resourceType,
     resourceName: kind === 'tube' ? tubeResource(name) : name,
-    operation: Operation[operation]
+    operation: Operation[operation],
+    isAttempt: true
   })
   if (isEnforced && !isAllowed) throw brokerError(denial, null, { [kind]: [operation, name] })
 }

@@ -124,8 +124,11 @@ export function handleJobReserve (
     exchange.respond({ errorCode: ErrorCode.NONE })
   } else if (id !== 0) claim.ask({ kind: 'claim-job', id, token, caller }, deadlineMs)
   else {
-    const waitMs = Math.min(Math.max(0, maxWaitMs), waitMsMax)
-    claim.ask({ kind: 'claim-jobs', tubes: [...new Set(tubes)], limit, token, waitMs, caller }, waitMs + deadlineMs)
+    // A worker over its consume rate waits on no tube. Pausing its socket would hide that it ends the wait or leaves.
+    const delayMs = exchange.session.throttle?.readDelayMs() ?? 0
+    const waitMs = Math.min(Math.max(0, maxWaitMs), delayMs || waitMsMax)
+    const watched = delayMs > 0 ? [] : [...new Set(tubes)]
+    claim.ask({ kind: 'claim-jobs', tubes: watched, limit, token, waitMs, caller }, waitMs + deadlineMs)
   }
   return true
 }

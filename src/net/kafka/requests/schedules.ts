@@ -73,7 +73,6 @@ function ask (
   const body = 'retry' in given && given.retry ? { ...given, retry: ownToken(given.retry, exchange) } : given
   const levelProblem = schedulesLevelProblem('schedules', context.metadata.cluster.featureLevel)
   if (levelProblem !== undefined) return reject(exchange, ErrorCode.UNSUPPORTED_VERSION, levelProblem)
-  if ('retry' in body && body.retry) body = { ...body, retry: ownToken(body.retry, exchange) }
   if (topic === '') return askLeader(exchange, context, { ...body, caller: callerOf(exchange, context) }, responseOf)
   const image = context.metadata.byName(topic)
   const actor = openPartition(image, partition)?.actor

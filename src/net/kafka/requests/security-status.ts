@@ -57,6 +57,10 @@ export function handleExplainAccess (
   if (['Unknown', 'Any', 'All'].includes(nameIn(Operation, operation))) {
     return fail(ErrorCode.INVALID_REQUEST, 'the request must name one operation')
   }
+  if (request.isAttempt) {
+    // This audits a denial, which the console then reports without another request.
+    rights.allows(caller, 'HTTP API', operation as Operation, resourceType as ResourceType, resourceName)
+  }
   const subject = { ...caller, principal, host }
   const isSuperUser = rights.isSuperUser(subject)
   const { isAllowed, acl } = isSuperUser
