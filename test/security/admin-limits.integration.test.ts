@@ -49,5 +49,7 @@ t.test("a message over HTTP counts towards its user's produce rate", async t => 
   await asAdmin('PATCH /quotas', { entity: { user: 'web' }, values: { producer_byte_rate: 1000 } })
   const asWeb = okOf(apiOf(address, { ca: folder.ca, auth: `web:${passwordOf('web')}` }))
   await asWeb('POST /topics/orders/messages', 'x'.repeat(25_000))
-  await until(async () => (await asAdmin('GET /connections?search=User:web')).items.some((one: any) => one.throttleMs > 0))
+  await until(async () =>
+    (await asAdmin('GET /connections?search=User:web')).items.some((one: any) => one.throttleMs > 0)
+  )
 })
