@@ -1,10 +1,11 @@
 /** Sets up TLS for a thread's client ports and links. This module is loaded only if the broker has a `security.dir`. */
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { ListenerConfig } from '../base/config/listeners.ts'
+import { limitChains } from '../linux/chain-limits.ts'
 import { type LinkParts, LinkSecurity } from '../net/peers/link-security.ts'
 import type { SocketTransport } from '../net/peers/socket-transport.ts'
-import { Acceptor } from '../net/tls/acceptor.ts'
-import { ClientPorts } from '../net/tls/client-ports.ts'
+import { Acceptor, type AcceptorParts } from '../net/tls/acceptor.ts'
+import { type ClientPortParts, ClientPorts } from '../net/tls/client-ports.ts'
 
 type Accept = (handle: unknown, remote: string) => void
 
@@ -15,9 +16,16 @@ export interface ClientTls {
   close(): void
 }
 
-export function openClientTls (parts: Omit<LinkParts, 'audit'>): ClientTls {
+export function openClientTls (parts: AcceptorParts & Omit<ClientPortParts, 'limitChains'>): ClientTls {
   const acceptor = new Acceptor(parts)
-  const ports = new ClientPorts(parts.files, parts.scheduler)
+  const ports = new ClientPorts({
+    ...parts,
+    limitChains: context => {
+      const problem = limitChains(context)
+      if (problem === undefined) return
+      parts.logger.warn({}, `a stranger's long certificate chain can stall this thread, because ${problem}`)
+    }
+  })
   return {
     before: (listener, accept) => {
       if (listener.tls === 'off') return accept
@@ -31,5 +39,6 @@ export function openClientTls (parts: Omit<LinkParts, 'audit'>): ClientTls {
 /** Makes a transport that has no connections yet use TLS, unless the settings want plaintext links. */
 export function secureLinks (transport: SocketTransport, config: BrokerConfig, parts: LinkParts): void {
   if (config.securityMode === 'off' || config.securityLinks === 'plain') return
-  transport.secure(new LinkSecurity({ allowsPlaintext: config.securityMode === 'migrate' }, parts))
+  const allowsPlaintext = config.securityMode === 'migrate' || config.securityLinks === 'mixed'
+  transport.secure(new LinkSecurity({ allowsPlaintext }, parts))
 }

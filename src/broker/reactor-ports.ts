@@ -125,13 +125,14 @@ export function nodePorts (
     openTls: config.securityDir === '' ? undefined : async audit => {
       const { openClientTls, secureLinks } = await import('./open-tls.ts')
       const parts = {
+        audit,
         files: securityFiles,
         scheduler: nodeScheduler,
         metrics: row,
         logger: log.logger,
         descriptorShortage: (descriptor: number) => descriptors.shortageAt(descriptor)
       }
-      secureLinks(transport, config, { ...parts, audit })
+      secureLinks(transport, config, parts)
       return openClientTls(parts)
     },
     http: (pages, openConsole) => new HttpServer(pages, httpLimits, openConsole),

@@ -4,25 +4,24 @@
  * back the others: a broken certificate must not delay a revocation.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { checkServerIdentity } from 'node:tls'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { listenersOf } from '../base/config/listeners.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../base/metrics/metrics.ts'
 import { SecurityFiles } from '../security/security-files.ts'
-import { advertisedAddresses } from './listener-ports.ts'
 import {
   checkFolder,
   exposedSecrets,
-  type Identity,
+  type Files,
+  namesIn,
   parseAdminVerifiers,
-  parseIdentity,
   parseSecrets,
-  parseTrust,
-  readText,
-  type Trust
+  readFiles
 } from './read-security-files.ts'
+import { identityNames } from './tls-identity.ts'
+import { TlsState } from './tls-state.ts'
+import { isListName } from './tls-trust.ts'
 
 const reloadMs = 5000
 /** Changed files are used only if they are the same after this time, because an editor may not have finished. */
@@ -30,14 +29,14 @@ const settleMs = 50
 const dayMs = 86_400_000
 const expiryWarningMs = 30 * dayMs
 
-type Texts = ReadonlyArray<string | undefined>
-
 interface Group {
   readonly names: readonly string[]
-  /** @throws Error  the texts are invalid; nothing was changed */
-  readonly apply: (texts: Texts) => void
-  /** The texts that were last applied. */
-  texts?: Texts
+  /** Selects further files of the folder. */
+  readonly includes?: (name: string) => boolean
+  /** @throws Error  the files are invalid; nothing was changed */
+  readonly apply: (files: Files) => void | Promise<void>
+  /** The files that were last applied. */
+  applied?: Files
   /** The problem that was last logged, while it lasts. */
   problem?: string | undefined
 }
@@ -55,33 +54,28 @@ export class SecurityFilesWatch {
   readonly #dir: string
   readonly #parts: Required<WatchParts>
   readonly #groups: Group[] = []
-  /** The hosts that TLS clients are told to connect to. */
-  readonly #hosts: ReadonlySet<string>
+  readonly #tls: TlsState | undefined
   /** The secret files that were readable by everybody in the last round. */
   #exposed: readonly string[] = []
-  #identity: Identity | undefined
-  #trust: Trust | undefined
+  /** The faults and warnings of the last round, which have been logged. */
+  #notes: readonly string[] = []
   #warnedAtMs = -Infinity
 
   private constructor (config: BrokerConfig, parts: WatchParts) {
     this.#dir = config.securityDir
     this.#parts = { clock: systemClock, ...parts }
     const listeners = listenersOf(config).filter(({ tls }) => tls !== 'off')
-    this.#hosts = new Set(
-      listeners.filter(({ protocol }) => protocol === 'kafka')
-        .map(config => advertisedAddresses({ config, port: 0, threadPorts: [], isOptional: false }).host)
-    )
-    const needsTrust = listeners.some(({ certificate }) => certificate)
     if (listeners.length > 0) {
-      this.#groups.push(
-        { names: ['cert.pem', 'key.pem'], apply: ([cert, key]) => this.#setIdentity(parseIdentity(cert, key)) },
-        { names: ['ca.pem', 'crl.pem'], apply: ([ca, crl]) => this.#setTrust(parseTrust(ca, crl, needsTrust)) }
-      )
+      const tls = this.#tls = new TlsState(listeners, this.#parts.clock, text => this.#warn(text))
+      for (const prefix of ['', ...listeners.map(({ name }) => `${name}.`)]) {
+        this.#groups.push({ names: identityNames(prefix), apply: files => tls.setIdentity(prefix, files) })
+      }
+      this.#groups.push({ names: ['ca.pem', 'crl.pem'], includes: isListName, apply: tls.setTrust.bind(tls) })
     }
     if (config.securityMode !== 'off') {
       this.#groups.push(
-        { names: ['cluster.secret'], apply: ([text]) => this.files.update({ clusterSecrets: parseSecrets(text) }) },
-        { names: ['admin.scram'], apply: ([text]) => this.files.update({ adminVerifiers: parseAdminVerifiers(text) }) }
+        { names: ['cluster.secret'], apply: files => this.files.update({ clusterSecrets: parseSecrets(files) }) },
+        { names: ['admin.scram'], apply: files => this.files.update({ adminVerifiers: parseAdminVerifiers(files) }) }
       )
     }
   }
@@ -94,7 +88,7 @@ export class SecurityFilesWatch {
     const watch = new SecurityFilesWatch(config, parts)
     try {
       if (watch.#groups.length > 0) await checkFolder(config.securityDir)
-      for (const group of watch.#groups) group.apply(group.texts = await watch.#read(group))
+      for (const group of watch.#groups) await watch.#apply(group, await watch.#read(group))
     } catch (error) {
       throw new Error(`security.dir ${config.securityDir}: ${(error as Error).message}`)
     }
@@ -131,76 +125,50 @@ export class SecurityFilesWatch {
   }
 
   async #reload (group: Group): Promise<void> {
-    const texts = await this.#read(group)
-    if (isSame(texts, group.texts!)) return
+    const files = await this.#read(group)
+    if (isSame(files, group.applied!)) return
     await sleep(settleMs, undefined, { signal: this.#parts.signal })
-    if (!isSame(texts, await this.#read(group))) return
-    group.apply(texts)
-    group.texts = texts
-    this.#parts.logger.info({ files: group.names }, 'security files were reloaded')
+    if (!isSame(files, await this.#read(group))) return
+    const names = new Set([...group.applied!.keys(), ...files.keys()])
+    await this.#apply(group, files)
+    this.#parts.logger.info({ files: [...names] }, 'security files were reloaded')
   }
 
-  async #read ({ names }: Group): Promise<Texts> {
-    return await Promise.all(names.map(async name => await readText(this.#dir, name)))
+  async #apply (group: Group, files: Files): Promise<void> {
+    await group.apply(files)
+    group.applied = files
+    this.files.update({ tls: this.#tls?.contents })
   }
 
-  /** At the start an expired certificate is accepted, because the broker can still replicate without one. */
-  #setIdentity (identity: Identity): void {
-    const now = this.#parts.clock.wallMs()
-    // Only the first certificate counts: a chain may include an expired one that clients do not need.
-    const { validFromDate, validToDate } = identity.leaf
-    if (this.#identity !== undefined && (now < validFromDate.getTime() || now > validToDate.getTime())) {
-      throw new Error('a certificate in cert.pem has expired or is not valid yet; check its dates and the clock')
-    }
-    this.#warnOfRejections(identity)
-    this.#identity = identity
-    this.#publishTls()
+  async #read ({ names, includes }: Group): Promise<Files> {
+    const further = includes === undefined ? [] : (await namesIn(this.#dir)).filter(includes)
+    return await readFiles(this.#dir, [...new Set([...names, ...further])])
   }
 
-  /** These are only warnings, because the broker cannot know which names and authorities its clients accept. */
-  #warnOfRejections ({ leaf, issuer }: Identity): void {
-    const warn = (text: string): void => this.#parts.logger.warn({ path: this.#dir }, text)
-    for (const host of this.#hosts) {
-      if (checkServerIdentity(host, leaf.toLegacyObject()) === undefined) continue
-      warn(
-        `cert.pem does not cover the advertised address ${host}, so clients will reject it; ` +
-          `run "ringmq security renew DIR ${host}", or advertise a host that it covers`
-      )
-    }
-    if (this.#identity !== undefined && this.#identity.issuer !== issuer) {
-      warn('the new cert.pem has another issuer; clients that trust only the previous one will reject it')
-    }
+  #warn (text: string): void {
+    this.#parts.logger.warn({ path: this.#dir }, text)
   }
 
   /** This is only a warning, because Kubernetes mounts secrets with mode 0644 by default. */
   async #warnOfModes (): Promise<void> {
-    const exposed = await exposedSecrets(this.#dir)
+    const exposed = await exposedSecrets(this.#dir, this.#groups.flatMap(({ applied }) => [...applied!.keys()]))
     if (exposed.some(name => !this.#exposed.includes(name))) {
-      this.#parts.logger.warn(
-        { path: this.#dir },
+      this.#warn(
         `the mode of ${exposed.join(', ')} lets every user read secrets; run chmod 600, or set the mount's defaultMode`
       )
     }
     this.#exposed = exposed
   }
 
-  #setTrust (trust: Trust): void {
-    this.#trust = trust
-    this.#publishTls()
-  }
-
-  #publishTls (): void {
-    if (this.#identity === undefined || this.#trust === undefined) return
-    const { cert, key, certificates } = this.#identity
-    this.files.update({
-      tls: { cert, key, ...this.#trust, certificates: [...certificates, ...this.#trust.certificates] }
-    })
-  }
-
   #report (): void {
     const { logger, metrics: row, clock } = this.#parts
     const problems = this.#groups.flatMap(({ problem }) => problem ?? [])
-    this.files.update({ problems })
+    const { faults = [], warnings = [], incompleteChains = 0 } = this.#tls?.review() ?? {}
+    const notes = [...faults, ...warnings]
+    for (const note of notes) if (!this.#notes.includes(note)) this.#warn(note)
+    this.#notes = notes
+    this.files.update({ problems, tlsReview: { faults, warnings } })
+    row.set(metrics.incompleteChains, incompleteChains)
     row.set(metrics.securityFilesInvalid, problems.length)
     const [first] = this.files.current.tls?.certificates.toSorted((a, b) => a.expiresAtMs - b.expiresAtMs) ?? []
     if (first === undefined) return
@@ -215,4 +183,5 @@ export class SecurityFilesWatch {
   }
 }
 
-const isSame = (a: Texts, b: Texts): boolean => a.every((text, index) => text === b[index])
+const isSame = (a: Files, b: Files): boolean =>
+  a.size === b.size && a.entries().every(([name, bytes]) => b.get(name)?.equals(bytes))

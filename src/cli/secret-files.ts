@@ -31,10 +31,16 @@ const fileBytesMax = 4 * 2 ** 20
  * @param what  names the file's content in an error message
  */
 export function readText (path: string | 0, what: string, { mayBeLatin1 = false } = {}): string {
-  try {
-    const bytes = readBounded(path)
+  return readAs(path, what, bytes => {
     const isLatin1 = mayBeLatin1 && markedEncoding(bytes) === undefined && !isUtf8(bytes)
     return decodeText(isLatin1 ? Buffer.from(bytes.toString('latin1')) : bytes)
+  })
+}
+
+/** Reads a file and decodes it. @throws CliError  also if `decode` throws */
+export function readAs<T> (path: string | 0, what: string, decode: (bytes: Buffer) => T): T {
+  try {
+    return decode(readBounded(path))
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException
     const reason = code === 'ENOENT' ? 'there is no such file' : code === 'EISDIR' ? 'it is a folder' : message

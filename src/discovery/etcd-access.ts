@@ -16,7 +16,7 @@ export async function tlsOptionsOf (access: EtcdAccess) {
   const [ca, cert, key] = await Promise.all(
     (['etcdCaFile', 'etcdCertFile', 'etcdKeyFile'] as const).map(async setting => await read(access, setting))
   )
-  return { ca, cert, key, rejectUnauthorized: true }
+  return { ca, cert, key, rejectUnauthorized: true, allowPartialTrustChain: ca !== undefined }
 }
 
 /** Returns the password without the line break that an editor appends. */

@@ -247,6 +247,15 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       check: above('hanging', 0),
       summary: (broker, count) => `Broker ${broker} has ${counted(count, 'hanging transaction')}`
     },
+    IncompleteChain: {
+      ...own,
+      severity: 'warning',
+      condition: "A listener's certificate seems to lack an intermediate",
+      remedy: `"ringmq security status" names the file and the issuer. Append the issuer's certificate.`,
+      promql: 'ringmq_certificate_chains_incomplete > 0',
+      check: above('incompleteChains', 0),
+      summary: broker => `Broker ${broker} serves a certificate without its issuer`
+    },
     CertificateExpires: {
       ...own,
       severity: 'warning',

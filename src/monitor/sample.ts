@@ -19,6 +19,7 @@ type RuleInput =
   'inDoubt' |
   'hanging' |
   'certificateLeft' |
+  'incompleteChains' |
   'invalidFiles' |
   'failedLogins'
 

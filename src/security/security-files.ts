@@ -13,16 +13,31 @@ export interface CertificateSummary {
   readonly expiresAtMs: number
 }
 
-/** The PEM texts with which listeners serve TLS. */
-export interface TlsFiles {
+/** PEM texts. */
+export interface KeyPair {
   /** The broker's certificate, followed by its intermediate certificates. */
   readonly cert: string
   readonly key: string
+}
+
+/** The entries of one revocation list. */
+export interface Revocations {
+  readonly issuer: { readonly name: string, readonly keyId: string | undefined }
+  /**
+   * Hexadecimal serial numbers between commas, by their last two digits. A thread receives and searches such texts
+   * quickly, whereas building a large set would stall it.
+   */
+  readonly serials: Readonly<Partial<Record<string, string>>>
+}
+
+/** What listeners serve TLS with. */
+export interface TlsFiles extends KeyPair {
+  /** The listeners that have a certificate of their own. */
+  readonly listeners?: ReadonlyArray<KeyPair & { readonly name: string }>
   /** The authorities that sign client certificates, one certificate for each element. */
   readonly ca: readonly string[]
-  /** The revocation lists of those authorities, one list for each element. */
-  readonly crl: readonly string[]
-  /** The contents of `cert`, `ca` and `crl` in this order, for status reports. */
+  readonly crl: readonly Revocations[]
+  /** The contents of `cert`, `listeners`, `ca` and `crl` in this order, for status reports. */
   readonly certificates: readonly CertificateSummary[]
 }
 
@@ -35,6 +50,8 @@ export interface FileContents {
   readonly adminVerifiers?: readonly string[] | undefined
   /** The cause and the remedy for each changed file that is invalid, and therefore not in use. */
   readonly problems?: readonly string[] | undefined
+  /** What needs repair, and what deserves a look, in the TLS files that are in use. */
+  readonly tlsReview?: { readonly faults: readonly string[], readonly warnings: readonly string[] } | undefined
   /** The identity provider's JSON Web Key Set, as JSON text. */
   readonly jwks?: string | undefined
   /** The wall-clock time at which the request for `jwks` began. */

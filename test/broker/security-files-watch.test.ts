@@ -6,7 +6,6 @@ import { ManualClock } from '../../src/base/clock.ts'
 import { brokerConfig } from '../../src/base/config/config.ts'
 import { metrics } from '../../src/base/metrics/metrics.ts'
 import { SecurityFilesWatch } from '../../src/broker/security-files-watch.ts'
-import { nextUpdateMs } from '../../src/broker/x509-fields.ts'
 import { dayMs } from '../../src/cli/security/authority.ts'
 import { tlsParts } from '../net/tls/parts.ts'
 import { selfSigned } from '../net/tls/self-signed.ts'
@@ -139,7 +138,10 @@ t.test('expiry is announced daily, and a certificate replaces another only while
     clock.advance(days * dayMs)
     await watch.reload()
   }
-  t.same(lines.map(line => /expires soon|has expired/.exec(line)?.[0]), ['expires soon', 'has expired'])
+  t.same(lines.flatMap(line => /(?<=\) )(expires soon|has expired)/.exec(line)?.[0] ?? []), [
+    'expires soon',
+    'has expired'
+  ])
   await t.resolves(start(), 'the broker still starts, and can replicate')
   const early = await selfSigned([{ CN: ['b'] }], { fromMs: clock.wallMs() + dayMs })
   for (const identity of [await folder.serverCertificate(), early]) {
@@ -158,13 +160,6 @@ t.test('the first expiry of any file counts', async t => {
   await start()
   t.equal(Math.round((row.at(metrics.certificateExpiry) * 1000 - clock.wallMs()) / dayMs), 3)
   t.match(lines, [/^ca.pem \(CN=short\) expires soon/])
-  const element = (tag: number, ...parts: Buffer[]): Buffer =>
-    Buffer.concat([Buffer.of(tag, Buffer.concat(parts).length), ...parts])
-  const listWith = (...times: Buffer[]): string => element(0x30, element(0x30, ...times)).toString('base64')
-  const thisUpdate = element(0x17, Buffer.from('260101000000Z'))
-  t.equal(nextUpdateMs(listWith(thisUpdate)), undefined)
-  const late = element(0x18, Buffer.from('20510203040506Z'))
-  t.equal(nextUpdateMs(listWith(thisUpdate, late)), Date.parse('2051-02-03T04:05:06Z'))
 })
 
 t.test('a certificate that clients may reject, and secrets that everybody can read, get one warning', async t => {
@@ -179,7 +174,7 @@ t.test('a certificate that clients may reject, and secrets that everybody can re
     return news()
   }
   t.same(await replace(folder, 'mq.test'), [])
-  t.match(await replace(await securityFolder(t), 'other.test'), [/does not cover/, /another issuer/])
+  t.match(await replace(await securityFolder(t), 'other.test'), [/another issuer/, /does not cover/])
   for (const name of ['key.pem', 'admin.scram', 'cert.pem']) chmodSync(join(dir, name), 0o644)
   await watch.reload()
   await watch.reload()

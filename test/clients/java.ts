@@ -121,7 +121,8 @@ const clientWith = (classpath: readonly string[]): Omit<Client, 'name' | 'prepar
     ])
 })
 
-const sources = ['Transact.java', 'Follow.java'].map(name => join(import.meta.dirname, 'java', name))
+const sources = ['Transact.java', 'Follow.java', 'Circulate.java']
+  .map(name => join(import.meta.dirname, 'java', name))
 let compiled: Promise<unknown> | undefined
 /** Once for both clients, which are prepared at the same time. */
 const compile = async (): Promise<unknown> =>

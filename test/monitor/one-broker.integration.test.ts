@@ -249,7 +249,9 @@ t.test('certificates, failed logins, and who may see a series', async t => {
   await receiver.sees('resolved', 'FailedLogins')
 
   const [cert, key] = [await readFile(folder.paths.brokerCert, 'utf8'), await readFile(folder.paths.brokerKey, 'utf8')]
-  folder.replaceBrokerCertificate(await folder.serverCertificate())
+  // The broker does not know the other folder's CA.
+  folder.replaceBrokerCertificate(await (await securityFolder(t)).serverCertificate())
+  await receiver.sees('firing', 'IncompleteChain')
   t.match((await receiver.sees('firing', 'CertificateExpires')).annotations.summary, /expires in 24 h$/)
   await writeFile(folder.paths.brokerCert, 'no certificate')
   await receiver.sees('firing', 'SecurityReloadFailed')

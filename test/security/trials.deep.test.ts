@@ -1,20 +1,25 @@
 /** A short round of each trial of `npm run test:security`. */
+import { existsSync } from 'node:fs'
 import t from 'tap'
+import { javaClasses } from '../clients/java.ts'
 import { withoutRelease } from '../compat/50de253/release.ts'
 import { withoutEtcd } from '../discovery/kit.ts'
 import { firstSeed } from '../seeds.ts'
+import { certificates } from './trials/certificates.ts'
 import { flood } from './trials/flood.ts'
 import { fuzz } from './trials/fuzz.ts'
 import { secrets } from './trials/secrets.ts'
 import { upgrade } from './trials/upgrade.ts'
 
 const timeout = 600_000
-t.setTimeout(4 * timeout)
+t.setTimeout(5 * timeout)
 
 const isShort = true
 const withoutLinux = process.platform !== 'linux' && 'it needs /proc and all loopback addresses'
+const withoutClients = !existsSync(javaClasses) && 'it needs the clients that npm run test:clients:ci installs'
 
 t.test('upgrade', { timeout, skip: withoutRelease }, async t => await upgrade(t, { isShort }))
 t.test('fuzz', { timeout, skip: withoutLinux }, async t => await fuzz(t, { isShort, inputs: 3000, seed: firstSeed }))
 t.test('flood', { timeout, skip: withoutLinux }, async t => await flood(t, { isShort, connections: 100, seconds: 1 }))
 t.test('secrets', { timeout, skip: withoutEtcd ?? false }, async t => await secrets(t, { isShort }))
+t.test('certificates', { timeout, skip: withoutClients }, async t => await certificates(t, { isShort }))

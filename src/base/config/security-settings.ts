@@ -44,8 +44,9 @@ export const securitySettings = {
   securityLinks: setting(
     'security.links',
     'tls',
-    oneOf('tls', 'plain'),
-    'How brokers connect to each other unless security is off; with `plain`, whoever reaches `raft_addr` is a broker'
+    oneOf('tls', 'mixed', 'plain'),
+    'How brokers connect to each other unless security is off; `mixed` is the step between the other two. ' +
+      'Except with `tls`, whoever reaches `raft_addr` is a broker'
   ),
   securityReauthMs: setting(
     'security.reauth',

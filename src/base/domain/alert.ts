@@ -19,6 +19,7 @@ export const ruleNames = [
   'JobsBuried',
   'HalfMessagesInDoubt',
   'HangingTransactions',
+  'IncompleteChain',
   'CertificateExpires',
   'SecurityReloadFailed',
   'FailedLogins'

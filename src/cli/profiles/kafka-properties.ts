@@ -8,7 +8,8 @@ import { brokers, checkValues, ConfigError, setting } from '../../base/config/se
 import { saslMechanisms } from '../../sasl/mechanisms.ts'
 import { readText } from '../secret-files.ts'
 import { parseJaasOptions, parseProperties } from './java-properties.ts'
-import type { Profile, Source } from './profile.ts'
+import type { Profile } from './profile.ts'
+import type { Source } from './tls-credentials.ts'
 
 const protocols = ['PLAINTEXT', 'SSL', 'SASL_PLAINTEXT', 'SASL_SSL']
 
@@ -59,13 +60,20 @@ class PropertiesFile {
   }
 
   tls (): Profile['tls'] {
-    const keystore = this.#store('keystore', 'openssl pkcs12 -in STORE -noenc -out client.pem')
+    const ca = this.#text('ssl.truststore.certificates') ?? this.#text('ssl.ca.pem') ?? this.#file('ssl.ca.location')
+    // Java opens a PKCS #12 file under its default type JKS too.
+    const isPem = (store: string): boolean => this.#get(`ssl.${store}.type`)?.toUpperCase() === 'PEM'
+    const store = this.#file('ssl.keystore.location')
+    const [pem, keystore] = isPem('keystore') ? [store, undefined] : [undefined, store]
     return {
-      ca: this.#text('ssl.truststore.certificates') ?? this.#text('ssl.ca.pem') ?? this.#file('ssl.ca.location') ??
-        this.#store('truststore', 'keytool -list -rfc -keystore STORE > ca.pem'),
-      cert: this.#text('ssl.keystore.certificate.chain') ?? this.#file('ssl.certificate.location') ?? keystore,
-      key: this.#text('ssl.keystore.key') ?? this.#file('ssl.key.location') ?? keystore,
-      passphrase: this.#get('ssl.key.password'),
+      ca: ca ?? this.#file('ssl.truststore.location'),
+      truststore: ca !== undefined || isPem('truststore')
+        ? undefined
+        : { password: this.#get('ssl.truststore.password') },
+      cert: this.#text('ssl.keystore.certificate.chain') ?? this.#file('ssl.certificate.location') ?? pem,
+      key: this.#text('ssl.keystore.key') ?? this.#file('ssl.key.location') ?? pem,
+      keystore,
+      passphrase: this.#text(keystore === undefined ? 'ssl.key.password' : 'ssl.keystore.password'),
       checksHost: !['', 'none'].includes(this.#values.get('ssl.endpoint.identification.algorithm') ?? 'https')
     }
   }
@@ -89,12 +97,6 @@ class PropertiesFile {
   #token (): Source | undefined {
     const url = this.#get('sasl.oauthbearer.token.endpoint.url')
     return url?.startsWith('file:') === true ? { file: fileURLToPath(url) } : undefined
-  }
-
-  #store (name: string, conversion: string): Source | undefined {
-    const file = this.#file(`ssl.${name}.location`)
-    if (file === undefined || this.#get(`ssl.${name}.type`)?.toUpperCase() === 'PEM') return file
-    return this.#reject(`ssl.${name}.type must be PEM; to convert a store, use: ${conversion}`)
   }
 
   #text (key: string): Source | undefined {

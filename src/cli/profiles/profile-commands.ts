@@ -22,7 +22,16 @@ interface AddFlags extends Partial<Omit<ProfileValues, 'brokers'>> {
   readonly broker?: readonly string[]
 }
 
-const loginKeys = ['certFile', 'keyFile', 'mechanism', 'username', 'passwordFile', 'tokenFile']
+const loginKeys = [
+  'certFile',
+  'keyFile',
+  'keystoreFile',
+  'keyPasswordFile',
+  'mechanism',
+  'username',
+  'passwordFile',
+  'tokenFile'
+]
 
 export function addProfile (name: string, { from, broker, ...flags }: AddFlags): void {
   if (!isProfileName(name)) reject('the name', name, '1 to 64 letters, digits, "_" or "-"')
@@ -33,7 +42,7 @@ export function addProfile (name: string, { from, broker, ...flags }: AddFlags):
     throw new CliError('no brokers named; use --broker HOST:PORT or --from FILE', exitCode.usage)
   }
   // Another identity replaces the whole login, so that the new profile cannot act as the old one by accident.
-  const hasIdentity = (flags.username ?? flags.certFile ?? flags.tokenFile) !== undefined
+  const hasIdentity = (flags.username ?? flags.certFile ?? flags.keystoreFile ?? flags.tokenFile) !== undefined
   const inherited = Object.entries(from === undefined ? {} : baseProfile(from))
     .filter(([key, value]) => value !== '' && value !== false && !(hasIdentity && loginKeys.includes(key)))
   const typed = Object.entries({ ...flags, ...broker === undefined ? {} : { brokers: broker.join(',') } })
@@ -41,8 +50,9 @@ export function addProfile (name: string, { from, broker, ...flags }: AddFlags):
     [key, value]
   ): [string, Given] => [key, { value, from: 'the command line' }])
   const values = checkedProfile(new Map(given), `profile ${name}`, process.cwd())
-  const { caFile, certFile, keyFile, passwordFile } = values
-  const missing = [caFile, certFile, keyFile, passwordFile].find(file => file !== '' && !existsSync(file))
+  const { caFile, certFile, keyFile, keystoreFile, keyPasswordFile, passwordFile } = values
+  const missing = [caFile, certFile, keyFile, keystoreFile, keyPasswordFile, passwordFile]
+    .find(file => file !== '' && !existsSync(file))
   if (missing !== undefined) throw new CliError(`there is no file ${missing}`, exitCode.usage)
   saveProfile(name, values)
   const flag = name === 'default' ? '' : ` --profile ${name}`
@@ -59,7 +69,7 @@ function baseProfile (word: string): ProfileValues {
 export function listProfiles ({ json }: { readonly json?: boolean }): void {
   const profiles = savedProfileNames().filter(isProfileName).map(name => {
     const { brokers, tls, sasl } = findProfile(name)
-    const mechanism = sasl?.mechanism ?? (tls?.cert === undefined ? 'none' : 'certificate')
+    const mechanism = sasl?.mechanism ?? ((tls?.cert ?? tls?.keystore) === undefined ? 'none' : 'certificate')
     return { name, brokers, tls: tls !== undefined, mechanism, username: sasl?.username ?? null }
   })
   if (json === true) return printJson(profiles)

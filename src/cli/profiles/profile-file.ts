@@ -21,7 +21,8 @@ import {
 } from '../../base/config/setting.ts'
 import { type SaslMechanism, saslMechanisms } from '../../sasl/mechanisms.ts'
 import { readText, replaceFiles } from '../secret-files.ts'
-import type { Profile, Source } from './profile.ts'
+import type { Profile } from './profile.ts'
+import type { Source } from './tls-credentials.ts'
 
 const file = path('a file')
 const mechanisms = oneOf('', ...saslMechanisms.map(name => name.toLowerCase()))
@@ -32,6 +33,8 @@ const settings = {
   caFile: setting('tls.ca_file', '', file, "The brokers' CA; by default those that Node.js trusts"),
   certFile: setting('tls.cert_file', '', file, 'Client certificate'),
   keyFile: setting('tls.key_file', '', file, 'Its private key'),
+  keystoreFile: setting('tls.keystore_file', '', file, 'Client certificate and key as PKCS #12'),
+  keyPasswordFile: setting('tls.key_password_file', '', file, 'The password of the key or the key store'),
   serverName: setting('tls.server_name', '', text('a host name'), "The name in the brokers' certificates"),
   mechanism: setting('sasl.mechanism', '', mechanisms, 'By default SCRAM-SHA-256, or OAUTHBEARER with a token file'),
   username: setting('sasl.username', '', text('a user name'), 'User name'),
@@ -121,12 +124,20 @@ export function checkedProfile (
   if (problems.length > 0) throw new ConfigError(problems)
   const absolute = (name: keyof ProfileValues & `${string}File`): object =>
     values[name] === '' ? {} : { [name]: resolve(folder, values[name]) }
-  const files = ['caFile', 'certFile', 'keyFile', 'passwordFile', 'tokenFile'] as const
+  const files = [
+    'caFile',
+    'certFile',
+    'keyFile',
+    'keystoreFile',
+    'keyPasswordFile',
+    'passwordFile',
+    'tokenFile'
+  ] as const
   return Object.assign({}, values, ...files.map(absolute))
 }
 
-const usesTls = ({ tls, caFile, certFile, serverName }: ProfileValues): boolean =>
-  tls || caFile !== '' || certFile !== '' || serverName !== ''
+const usesTls = ({ tls, caFile, certFile, keystoreFile, serverName }: ProfileValues): boolean =>
+  tls || caFile !== '' || certFile !== '' || keystoreFile !== '' || serverName !== ''
 
 function mechanismOf ({ mechanism, username, passwordFile, tokenFile }: ProfileValues): SaslMechanism | undefined {
   if (mechanism !== '') return mechanism.toUpperCase() as SaslMechanism
@@ -137,6 +148,7 @@ function conflict (values: ProfileValues): string | undefined {
   const { certFile, keyFile, username, passwordFile, tokenFile, allowPlaintext } = values
   const mechanism = mechanismOf(values)
   if ((certFile === '') !== (keyFile === '')) return 'a client certificate needs tls.cert_file and tls.key_file'
+  if (certFile !== '' && values.keystoreFile !== '') return 'keep either tls.cert_file or tls.keystore_file'
   if (mechanism === undefined) return undefined
   if (mechanism === 'OAUTHBEARER' ? username !== '' || passwordFile !== '' : tokenFile !== '') {
     return 'a login has either a user name and a password, or a token'
@@ -152,7 +164,13 @@ export function profileOf (label: string, values: ProfileValues): Profile {
   const source = (file: string): Source | undefined => file === '' ? undefined : { file }
   const { brokers, caFile, certFile, keyFile, serverName, username, passwordFile, tokenFile, allowPlaintext } = values
   const mechanism = mechanismOf(values)
-  const files = { ca: source(caFile), cert: source(certFile), key: source(keyFile) }
+  const files = {
+    ca: source(caFile),
+    cert: source(certFile),
+    key: source(keyFile),
+    keystore: source(values.keystoreFile),
+    passphrase: source(values.keyPasswordFile)
+  }
   return {
     label,
     brokers,

@@ -14,6 +14,8 @@ export function addProfileCommands (program: Command): void {
     .option('--ca-file <file>', 'use TLS with this CA')
     .option('--cert-file <file>', 'client certificate')
     .option('--key-file <file>', 'its private key')
+    .option('--keystore-file <file>', 'client certificate and key as PKCS #12')
+    .option('--key-password-file <file>', 'the password of the key or the key store')
     .option('--mechanism <name>', 'SCRAM-SHA-256, SCRAM-SHA-512, PLAIN or OAUTHBEARER (default: SCRAM-SHA-256)')
     .option('--username <name>', 'log in as this user')
     .option('--password-file <file>', 'file with the password (default: RINGMQ_PASSWORD, else a prompt)')

@@ -98,16 +98,15 @@ export class Authority {
   }
 
   /**
-   * Returns a revocation list as PEM text. It is valid as long as the authority, because OpenSSL rejects every client
-   * certificate once the list has expired.
+   * Returns a revocation list as PEM text. It is valid as long as the authority, because nothing renews it.
    *
-   * @param previous  an earlier list, whose entries are kept
+   * @param previous  earlier lists of this authority as DER, whose entries are kept
    */
-  async revocationList (certs: readonly string[], previous?: string): Promise<string> {
+  async revocationList (certs: readonly string[], previous: readonly Uint8Array[] = []): Promise<string> {
     const nowMs = systemClock.wallMs()
     const dates = new Map([
       ...certs.map(cert => [new x509.X509Certificate(cert).serialNumber, new Date(nowMs)] as const),
-      ...(previous === undefined ? [] : new x509.X509Crl(previous).entries).map(
+      ...previous.flatMap(der => new x509.X509Crl(new Uint8Array(der)).entries).map(
         entry => [entry.serialNumber, entry.revocationDate] as const
       )
     ])

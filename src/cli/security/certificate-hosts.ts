@@ -1,9 +1,9 @@
 /** The host names and IP addresses that a broker's certificate is valid for. */
-import { X509Certificate } from 'node:crypto'
+import type { X509Certificate } from 'node:crypto'
 import { type HostPort, isWildcard, parseAddress, parseBroker } from '../../base/address.ts'
-import { CliError } from '../failure.ts'
+import { certificatesIn } from '../../net/tls/key-files.ts'
 import { canonicalIp } from '../ip-address.ts'
-import { readText } from '../secret-files.ts'
+import { readAs } from '../secret-files.ts'
 import { reject } from '../terminal/times.ts'
 
 const hostName = /^(?:\*\.)?(?!.*\.\d+$)[a-z\d_][\w-]{0,62}(?:\.[a-z\d_][\w-]{0,62})*$/
@@ -21,13 +21,13 @@ export function parseHosts (words: readonly string[]): HostPort[] {
   })
 }
 
+export const readCertificates = (path: string): X509Certificate[] =>
+  readAs(path, 'the certificate', bytes => certificatesIn({ name: 'it', bytes }))
+
+/** Returns the certificate at the end of the chain in a file. */
 export function readCertificate (path: string): X509Certificate {
-  const text = readText(path, 'the certificate')
-  try {
-    return new X509Certificate(text)
-  } catch {
-    throw new CliError(`${path} is not a certificate in PEM form`)
-  }
+  const all = readCertificates(path)
+  return all.find(({ ca }) => !ca) ?? all[0]!
 }
 
 export function hostsIn ({ subjectAltName = '' }: X509Certificate): string[] {

@@ -6,11 +6,14 @@ import { expandHome } from '../../base/config/home-path.ts'
 import { secretFingerprint } from '../../security/secret-fingerprint.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { createFiles, readText, replaceFiles } from '../secret-files.ts'
+import { createFiles, replaceFiles } from '../secret-files.ts'
 import { printLine, printNote } from '../terminal/output.ts'
+import { plural } from '../terminal/table.ts'
 import { dayOf, parseSpan, reject } from '../terminal/times.ts'
 import { type Authority, dayMs } from './authority.ts'
-import { hostsIn, parseHosts, readCertificate } from './certificate-hosts.ts'
+import { addCa, removeOldCa, swapCa } from './ca-rotation.ts'
+import { hostsIn, parseHosts, readCertificate, readCertificates } from './certificate-hosts.ts'
+import { listsIn } from './list-files.ts'
 import { rotateSecret, type RotationStep } from './secret-rotation.ts'
 import { initSecurity, issueForBrokers, openAuthority, resetAdminPassword, securityPaths } from './security-folder.ts'
 
@@ -41,7 +44,7 @@ export async function renew (dir: string, hosts: readonly string[], { valid, onl
   const { brokerCert, brokerKey } = pathsIn(dir)
   if (only === true && hosts.length === 0) throw new CliError('--only needs at least one host', exitCode.usage)
   const added = parseHosts(hosts).map(({ host }) => host)
-  const authority = openAuthority(expandHome(dir))
+  const authority = openAuthority(expandHome(dir), next => next.hasIssued(String(readCertificate(brokerCert))))
   const kept = only === true ? [] : hostsIn(readCertificate(brokerCert))
   const validMs = valid === undefined ? undefined : parseValidity(valid)
   const { cert, key } = await issueForBrokers(authority, [...kept, ...added], validMs)
@@ -60,7 +63,7 @@ export async function issue (dir: string, name: string, { valid = '365d', out }:
   createFiles([
     { path: join(folder, 'cert.pem'), text: cert, isPublic: true },
     { path: join(folder, 'key.pem'), text: key },
-    { path: join(folder, 'ca.pem'), text: authority.identity.cert, isPublic: true }
+    { path: join(folder, 'ca.pem'), text: readCertificates(pathsIn(dir).ca).join(''), isPublic: true }
   ], 'name another folder with --out')
   const expiry = dayOf(new X509Certificate(cert).validToDate.getTime())
   printLine(`wrote cert.pem, key.pem and ca.pem to ${folder}, for the principal User:CN=${name}, valid until ${expiry}`)
@@ -69,16 +72,16 @@ export async function issue (dir: string, name: string, { valid = '365d', out }:
 
 export async function revoke (dir: string, path: string): Promise<void> {
   const { crl, ca } = pathsIn(dir)
-  const authority = openAuthority(expandHome(dir))
   const certificate = readCertificate(expandHome(path))
+  const authority = openAuthority(expandHome(dir), next => next.hasIssued(String(certificate)))
   if (!authority.hasIssued(certificate.toString()) || certificate.ca || hostsIn(certificate).length > 0) {
     throw new CliError(`${path} is not a client certificate from ${ca}`, exitCode.usage)
   }
-  const previous = existsSync(crl) ? readText(crl, 'the revocation list') : undefined
-  const text = await authority.revocationList([certificate.toString()], previous).catch((error: Error) => {
+  const { signed, others } = listsIn(crl, [new X509Certificate(authority.identity.cert)])
+  const text = await authority.revocationList([certificate.toString()], signed).catch((error: Error) => {
     throw new CliError(`cannot extend ${crl}: ${error.message}`)
   })
-  replaceFiles([{ path: crl, text, isPublic: true }])
+  replaceFiles([{ path: crl, text: others + text, isPublic: true }])
   printLine(`revoked the certificate of ${certificate.subject} with the serial number ${certificate.serialNumber}`)
   printDelivery(crl)
 }
@@ -99,6 +102,45 @@ export function rotate (dir: string, step: RotationStep): void {
     `wait until security status shows "${fingerprints.join(', ')}" for every broker` +
       (next === undefined ? '' : `, then run: ${commandLine(`security rotate-secret ${shellWord(dir)} ${next}`)}`)
   )
+}
+
+export async function rotateCa (dir: string, step: RotationStep, flags: { readonly ca?: string }): Promise<void> {
+  if (flags.ca !== undefined && step !== 'add') throw new CliError('--ca belongs to the step add', exitCode.usage)
+  const { ca, brokerDir, brokerCa, nextCaKey } = pathsIn(dir)
+  const command = (words: string, rest: string): string => commandLine(`security ${words} ${shellWord(dir)} ${rest}`)
+  const printSteps = (result: string, shown: string, ...steps: readonly string[]): void => {
+    printLine(`${result}; next:`)
+    const copy =
+      `copy the files in ${brokerDir} to every broker, and wait until security status shows ${shown} for each`
+    for (const [index, text] of [copy, ...steps].entries()) printLine(`${index + 1}. ${text}`)
+  }
+  const trusted = (): string => plural(readCertificates(brokerCa).length, 'CA')
+  if (step === 'add') {
+    await addCa(expandHome(dir), flags.ca === undefined ? undefined : readCertificates(expandHome(flags.ca)))
+    const isOwn = existsSync(nextCaKey)
+    printSteps(
+      'brokers and clients will trust the old and the new CA',
+      trusted(),
+      `give every client ${ca}; clients may restart one after another`,
+      `replace every client certificate with one from ${isOwn ? command('issue', 'NAME --out FOLDER') : 'the new CA'}`,
+      ...isOwn ? [] : [`put the brokers' certificate from the new CA, with its key, into ${brokerDir}`],
+      `run: ${command('rotate-ca', 'swap')}`
+    )
+  } else if (step === 'swap') {
+    printSteps(
+      "the brokers' certificate is from the new CA",
+      `the serial ${(await swapCa(expandHome(dir))).serialNumber}`,
+      `once no client has a certificate from the old CA, run: ${command('rotate-ca', 'remove')}`
+    )
+  } else {
+    const deleted = await removeOldCa(expandHome(dir))
+    printSteps(
+      'brokers will refuse certificates from the old CA',
+      trusted(),
+      ...deleted.map(name => `delete ${name} on every broker`),
+      `give every client ${ca}, so that it stops trusting the old CA; that ends the replacement`
+    )
+  }
 }
 
 export async function resetAdmin (dir: string): Promise<void> {

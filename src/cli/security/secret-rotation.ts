@@ -63,5 +63,5 @@ export function rotateSecret ({ clusterSecret, nextSecret }: SecretPaths, step: 
   }
 }
 
-const outOfOrder = (reason: string, due: RotationStep): CliError =>
+export const outOfOrder = (reason: string, due: RotationStep): CliError =>
   new CliError(`${reason}; the next step is ${due}`, exitCode.rejected)

@@ -2,7 +2,7 @@
  * The folder that `ringmq security init` writes. Its subfolder `broker` is the part that brokers get: it has neither
  * the CA's key nor the administrator's password.
  */
-import { randomBytes } from 'node:crypto'
+import { createPrivateKey, randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { formatAddress, type HostPort } from '../../base/address.ts'
@@ -11,9 +11,9 @@ import { scramMechanisms } from '../../sasl/mechanisms.ts'
 import { formatVerifier, makeVerifier } from '../../sasl/scram-keys.ts'
 import { adminUser } from '../../security/caller.ts'
 import { CliError } from '../failure.ts'
-import { createFiles, readText, replaceFiles } from '../secret-files.ts'
+import { createFiles, type NewFile, readText, replaceFiles } from '../secret-files.ts'
 import { Authority, dayMs, type Identity } from './authority.ts'
-import { parseHosts } from './certificate-hosts.ts'
+import { parseHosts, readCertificates } from './certificate-hosts.ts'
 import { newClusterSecret } from './secret-rotation.ts'
 
 /** Returns the paths of the files in a security folder. */
@@ -25,6 +25,9 @@ export const securityPaths = (dir: string) => ({
   adminPassword: join(dir, 'admin.password'),
   /** Exists only while the cluster secret is being rotated. */
   nextSecret: join(dir, 'next.secret'),
+  /** These exist only while the CA is being replaced, and the key only if the new CA is not a foreign one. */
+  nextCa: join(dir, 'next-ca.pem'),
+  nextCaKey: join(dir, 'next-ca.key'),
   clients: join(dir, 'clients'),
   brokerDir: join(dir, 'broker'),
   brokerCa: join(dir, 'broker', 'ca.pem'),
@@ -77,19 +80,30 @@ export async function issueForBrokers (
   return await authority.issue({ commonName: 'RingMQ broker', hosts: all, validMs })
 }
 
-/** @throws CliError  the folder has no usable CA */
-export function openAuthority (dir: string): Authority {
-  const { ca, caKey } = securityPaths(dir)
-  if (!existsSync(caKey)) throw new CliError(`there is no ${caKey}; name the folder that security init wrote`)
-  const identity = { cert: readText(ca, "the CA's certificate"), key: readText(caKey, "the CA's key") }
+/**
+ * Opens the folder's CA. While that is being replaced, it opens the new one if `isWanted` accepts it.
+ * @throws CliError  the folder has no usable CA
+ */
+export function openAuthority (dir: string, isWanted: (next: Authority) => boolean = () => true): Authority {
+  const { ca, caKey, nextCa, nextCaKey } = securityPaths(dir)
+  const next = existsSync(nextCa) && existsSync(nextCaKey) ? authorityIn(nextCa, nextCaKey) : undefined
+  return next !== undefined && isWanted(next) ? next : authorityIn(ca, caKey)
+}
+
+function authorityIn (ca: string, caKey: string): Authority {
+  if (!existsSync(caKey)) {
+    throw new CliError(`there is no ${caKey}; name the folder that security init wrote, or use your own CA's tools`)
+  }
+  const [certificates, key] = [readCertificates(ca), readText(caKey, "the CA's key")]
   let authority: Authority
   try {
-    authority = new Authority(identity)
+    const own = certificates.find(certificate => certificate.checkPrivateKey(createPrivateKey(key)))
+    authority = new Authority({ cert: String(own ?? certificates[0]), key })
   } catch (error) {
     throw new CliError(`${ca} and ${caKey} are not a CA from security init: ${(error as Error).message}`)
   }
   if (authority.expiresMs > systemClock.wallMs()) return authority
-  throw new CliError(`the CA in ${ca} has expired; make a new one with security init in another folder`)
+  throw new CliError(`the CA in ${ca} has expired; replace it with security rotate-ca`)
 }
 
 /** Gives the administrator a new password in all files that depend on it. */
@@ -127,8 +141,20 @@ security.protocol=SASL_SSL
 sasl.mechanism=SCRAM-SHA-256
 sasl.jaas.config=${loginModule} required username="${adminUser}" password="${password}";
 ssl.truststore.type=PEM
-ssl.truststore.certificates=${ca.trim().replaceAll('\n', '\\n\\\n  ')}
+${trustProperty(ca)}
 `
+
+const trustProperty = (ca: string): string => `ssl.truststore.certificates=${ca.trim().replaceAll('\n', '\\n\\\n  ')}`
+
+/** Returns the files from which clients take the CAs that they trust, with `ca` as those. */
+export function clientTrustFiles (dir: string, ca: string): NewFile[] {
+  const paths = securityPaths(dir)
+  const properties = [paths.clientProperties].filter(existsSync).map(path => ({
+    path,
+    text: readText(path, "Kafka's properties").replace(/^ssl\.truststore\.certificates=(.*\\\n)*.*/m, trustProperty(ca))
+  }))
+  return [...properties, { path: paths.ca, text: ca, isPublic: true }]
+}
 
 const loginModule = 'org.apache.kafka.common.security.scram.ScramLoginModule'
 

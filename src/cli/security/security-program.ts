@@ -60,6 +60,20 @@ export function addSecurityCommands (program: Command): void {
     .addArgument(new Argument('<step>', 'the next step').choices(['add', 'swap', 'remove']))
     .action(async (dir: string, step: RotationStep) => (await load()).rotate(dir, step))
   add(
+    'rotate-ca <dir>',
+    'replace the CA without downtime, in three steps',
+    [
+      'rotate-ca security add',
+      'rotate-ca security add --ca company-ca.pem',
+      'rotate-ca security swap',
+      'rotate-ca security remove'
+    ],
+    'Each step says what brokers and clients need before the next one.'
+  )
+    .addArgument(new Argument('<step>', 'the next step').choices(['add', 'swap', 'remove']))
+    .option('--ca <file>', 'with add: the certificates of your own CA (default: a new CA is made)')
+    .action(async (dir: string, step: RotationStep, flags: object) => await (await load()).rotateCa(dir, step, flags))
+  add(
     'reset-admin <dir>',
     'give the user admin a new password',
     ['reset-admin security'],

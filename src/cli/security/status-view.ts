@@ -66,7 +66,8 @@ function brokerTable (brokers: readonly Responded[]): string {
     'metadata offset',
     'certificate serial',
     'first expiry',
-    'cluster secrets'
+    'cluster secrets',
+    'CAs'
   ])
   for (const { name, mode, appliedOffset, certificates, secrets } of brokers) {
     const expiry = certificates.length === 0 ? '' : dayOf(Math.min(...certificates.map(({ expiresMs }) => expiresMs)))
@@ -76,7 +77,8 @@ function brokerTable (brokers: readonly Responded[]): string {
       appliedOffset < 0 ? '' : appliedOffset,
       certificates[0]?.serial ?? '',
       expiry,
-      secrets.join(', ')
+      secrets.join(', '),
+      certificates.filter(({ file }) => file === 'ca.pem').length
     ])
   }
   return table.toString()

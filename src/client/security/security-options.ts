@@ -6,7 +6,8 @@ import { invalidArgument, RingMQError } from '../errors/error.ts'
 
 /**
  * Options of Node.js's `tls.connect`. `ca` is the certificate of the CA that the brokers' certificates come from, and
- * `cert` and `key` are a client certificate. All three are PEM text, not file names.
+ * `cert` and `key` are a client certificate. All three are PEM text, not file names. `ca` may be an
+ * intermediate CA alone. `pfx` takes the bytes of a PKCS #12 file, and `passphrase` opens it or an encrypted `key`.
  */
 export type TlsOptions = Omit<Tls.ConnectionOptions, 'host' | 'port' | 'path' | 'socket'>
 
@@ -85,15 +86,37 @@ function tlsOf (tls: SecurityOptions['tls']): TlsOptions | undefined {
   if ((tls.cert === undefined) !== (tls.key === undefined)) {
     throw new RingMQError('INVALID_ARGUMENT', 'a client certificate needs both tls.cert and tls.key')
   }
+  if (typeof tls.pfx === 'string') throw invalidSecret('tls.pfx', "bytes, such as readFileSync('client.p12')")
   try {
+    // As in Java, every certificate in `ca` is a trust anchor, and not only a root.
+    const options = { allowPartialTrustChain: tls.ca !== undefined, ...tls, cert: ownFirst(tls) }
     // All connections share one context, so that the certificates are parsed once.
-    return { ...tls, secureContext: tls.secureContext ?? nodeTls().createSecureContext(tls) }
+    return { ...tls, secureContext: tls.secureContext ?? nodeTls().createSecureContext(options) }
   } catch (cause) {
     // Node.js quotes a value of the wrong type, which may be the passphrase.
     const reason = cause instanceof TypeError ? 'an option has the wrong type' : (cause as Error).message
-    throw new RingMQError('INVALID_ARGUMENT', `tls: the options cannot be used: ${reason}`)
+    const [, remedy = ''] = keyRemedies.find(([pattern]) => pattern.test(reason)) ?? []
+    throw new RingMQError('INVALID_ARGUMENT', `tls: the options cannot be used: ${reason}${remedy && '; '}${remedy}`)
   }
 }
+
+/** Puts the key's certificate at the start of the chain. Otherwise OpenSSL may silently show none at all. */
+function ownFirst ({ cert, key, passphrase = '' }: TlsOptions): TlsOptions['cert'] {
+  const blocks = String(cert).match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
+  if (blocks.length < 2 || Array.isArray(cert) || Array.isArray(key)) return cert
+  const { createPrivateKey, X509Certificate } = process.getBuiltinModule('node:crypto')
+  const privateKey = createPrivateKey({ key: key!, passphrase })
+  const own = blocks.filter(block => new X509Certificate(block).checkPrivateKey(privateKey))
+  return [...new Set([...own, ...blocks])].join('\n')
+}
+
+/** By the words of OpenSSL's errors. */
+const keyRemedies: ReadonlyArray<[RegExp, string]> = [
+  [/unsupported PKCS12/i, 'tls.pfx uses a legacy cipher such as RC2; convert it with "openssl pkcs12 -legacy"'],
+  [/decrypt|mac verify|password|interrupted/i, "set tls.passphrase to the key's password"],
+  [/unsupported/i, 'check tls.passphrase, and convert a key with a legacy cipher with "openssl pkey"'],
+  [/values mismatch/i, 'tls.cert must have the certificate of tls.key']
+]
 
 /** Loads the module at its first use, because programs without TLS do not need its memory. */
 export const nodeTls = (): typeof Tls => process.getBuiltinModule('node:tls')

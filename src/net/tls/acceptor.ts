@@ -37,7 +37,7 @@ export interface TlsPort {
   server(): tls.Server
   /** @param first  undefined if the peer has sent nothing in time */
   plaintext(first: number | undefined): Channel | string
-  secured(socket: tls.TLSSocket, server: tls.Server): Channel | string
+  secured(socket: tls.TLSSocket, host: string): Channel | string
   /** Returns the cause of a failed handshake, for the log. */
   explain(error: NodeJS.ErrnoException): string
 }
@@ -160,7 +160,7 @@ function watched (server: tls.Server): tls.Server {
   if (watchedServers.has(server)) return server
   watchedServers.add(server)
   return server
-    .on('secureConnection', socket => arrivalOf(socket)?.secured(socket, server))
+    .on('secureConnection', socket => arrivalOf(socket)?.secured(socket))
     .on('tlsClientError', (error, socket) => arrivalOf(socket)?.failed(error))
 }
 
@@ -250,9 +250,9 @@ class Arrival implements Handshake {
     this.#socket.resume()
   }
 
-  secured (socket: tls.TLSSocket, server: tls.Server): void {
+  secured (socket: tls.TLSSocket): void {
     const { fd, remote, port, accept } = this.#accepted
-    const channel = port.secured(socket, server)
+    const channel = port.secured(socket, this.host)
     if (typeof channel === 'string') {
       // Destroying only the TCP socket would let the records through that have already been read.
       socket.destroy()

@@ -1,16 +1,20 @@
 /** TLS on one thread's client ports: the current certificate, the policy for plaintext, and client certificates. */
+import type { X509Certificate } from 'node:crypto'
 import tls from 'node:tls'
 import type { ListenerConfig } from '../../base/config/listeners.ts'
-import type { Scheduler } from '../../runtime/scheduler.ts'
-import type { SecurityFiles, TlsFiles } from '../../security/security-files.ts'
+import { loginOutcomes, metrics } from '../../base/metrics/metrics.ts'
+import type { Audit, AuditedClient } from '../../security/audit.ts'
+import { principalOf } from '../../security/caller.ts'
+import type { SecurityFiles } from '../../security/security-files.ts'
 import type { Channel } from '../client-socket.ts'
-import type { TlsPort } from './acceptor.ts'
+import type { AcceptorParts, TlsPort } from './acceptor.ts'
+import { CertifiedSockets } from './certified-sockets.ts'
+import { chainLengthMax, ClientTrust } from './client-trust.ts'
 import { serverOptions } from './server-options.ts'
 import { commonNameOf, subjectOf } from './subject.ts'
 
-/** The time over which clients are made to show their certificates again, so that they do not all reconnect at once. */
-export const recheckMs = 60_000
-const trustChanged = 'the authorities or revocation lists have changed, so the client must connect again'
+/** A stranger chooses the names in its certificate. */
+const auditedLengthMax = 256
 
 /**
  * The first letters of GET and HEAD, which pass where TLS is required, because the HTTP server then serves only
@@ -19,42 +23,49 @@ const trustChanged = 'the authorities or revocation lists have changed, so the c
 const healthInitials = ['G', 'H'].map(letter => letter.charCodeAt(0))
 
 const remedies: Partial<Record<string, string>> = {
-  UNABLE_TO_GET_CRL: 'crl.pem needs a list from every authority in the chain',
-  CRL_HAS_EXPIRED: 'replace crl.pem with a current list',
+  CERT_REVOKED: 'a revocation list names it, or a CA of its chain',
+  CERT_HAS_EXPIRED: 'renew it, or the CA of its chain that has expired',
   INVALID_PURPOSE: 'it must allow client authentication'
 }
 
-export class ClientPorts {
-  readonly #files: SecurityFiles
-  readonly #scheduler: Scheduler
-  /** The servers for the current files, by whether they request a client certificate. */
-  readonly #servers = new Map<boolean, tls.Server>()
-  /** The servers that verify certificates against the current authorities and revocation lists. */
-  #trusted = new WeakSet<tls.Server>()
-  /** The connections whose certificate one of them has verified. */
-  readonly #certified = new Set<tls.TLSSocket>()
+type Origin = Omit<AuditedClient, 'principal'>
 
-  constructor (files: SecurityFiles, scheduler: Scheduler) {
-    this.#files = files
-    this.#scheduler = scheduler
+export interface ClientPortParts extends Pick<AcceptorParts, 'scheduler' | 'metrics'> {
+  readonly files: SecurityFiles
+  readonly audit: Pick<Audit, 'login'>
+  /** Bounds the chains that OpenSSL verifies with this context. */
+  readonly limitChains: (context: tls.SecureContext) => void
+}
+
+export class ClientPorts {
+  readonly #parts: ClientPortParts
+  /** The servers for the current files, by the name of their listener. */
+  readonly #servers = new Map<string, tls.Server>()
+  readonly #certified: CertifiedSockets
+  #trust: ClientTrust | undefined
+
+  constructor (parts: ClientPortParts) {
+    const { files, scheduler } = this.#parts = parts
+    this.#certified = new CertifiedSockets(scheduler, () => this.#trust ??= new ClientTrust(files.current.tls!))
     files.onChange(({ tls: current }, { tls: previous }) => {
       if (current === previous) return
       this.#servers.clear()
-      if (trustOf(current) !== trustOf(previous)) this.#recheck()
+      this.#trust = undefined
+      this.#certified.checkAll()
     })
   }
 
   portOf (listener: Pick<ListenerConfig, 'name' | 'protocol' | 'tls' | 'certificate'>): TlsPort {
     const { name, protocol, certificate } = listener
     return {
-      server: () => this.#server(certificate),
+      server: () => this.#server(name, certificate),
       plaintext: first => {
         const mayBeProbe = protocol !== 'jobs' && healthInitials.includes(first!)
         if (listener.tls !== 'required' || mayBeProbe) return { isTls: false }
         return `the client speaks plaintext, and the listener ${name} requires TLS; turn TLS on in the client` +
           (protocol === 'kafka' ? ' (security.protocol=SASL_SSL)' : '')
       },
-      secured: (socket, server) => certificate ? this.#verify(socket, server) : { isTls: true },
+      secured: (socket, host) => certificate ? this.#verify(socket, { host, listener: name }) : { isTls: true },
       explain: ({ code = 'unknown cause' }) =>
         /ALERT_(UNKNOWN_CA|BAD_CERTIFICATE|CERTIFICATE_)/.test(code)
           ? `the client rejects this broker's certificate (${code}); check its CA, the host name and the expiry date`
@@ -62,40 +73,54 @@ export class ClientPorts {
     }
   }
 
-  #server (requestCert: boolean): tls.Server {
-    let server = this.#servers.get(requestCert)
-    if (server === undefined) {
-      // A client without a certificate may still log in with a password, so `#verify` decides instead of Node.
-      server = tls.createServer({ ...serverOptions(this.#files.current.tls!), requestCert, rejectUnauthorized: false })
-      this.#servers.set(requestCert, server)
-      this.#trusted.add(server)
+  #server (listener: string, requestCert: boolean): tls.Server {
+    let server = this.#servers.get(listener)
+    if (server !== undefined) return server
+    const files = this.#parts.files.current.tls!
+    const pair = files.listeners?.find(({ name }) => name === listener) ?? files
+    // A client without a certificate may still log in with a password, so `#verify` decides instead of Node.
+    server = tls.createServer({ ...serverOptions(pair, files.ca), requestCert, rejectUnauthorized: false })
+    if (requestCert) {
+      // A server drops the option `allowPartialTrustChain`, which makes an intermediate in `ca` a trust anchor.
+      const { _sharedCreds: shared } = server as unknown as { _sharedCreds: tls.SecureContext }
+      shared.context.setAllowPartialTrustChain()
+      this.#parts.limitChains(shared)
     }
+    this.#servers.set(listener, server)
     return server
   }
 
-  #verify (socket: tls.TLSSocket, server: tls.Server): Channel | string {
+  #verify (socket: tls.TLSSocket, origin: Origin): Channel | string {
     const certificate = socket.getPeerX509Certificate()
     if (certificate === undefined) return { isTls: true }
-    if (!this.#trusted.has(server)) return trustChanged
-    if (!socket.authorized) {
-      const code = String(socket.authorizationError)
-      const remedy = remedies[code] ?? 'it must be current, signed by an authority in ca.pem, and not in crl.pem'
-      return `the client's certificate is invalid (${code}); ${remedy}`
+    const refuse = (code: string): unknown => socket.destroy(new Error(this.#refused(certificate, origin, code)))
+    const code = socket.authorized
+      ? this.#certified.add({ socket, chain: sentWith(certificate), refuse })
+      : String(socket.authorizationError)
+    if (code !== undefined) {
+      this.#parts.metrics.add(metrics.logins, 1, loginOutcomes.indexOf('rejected'))
+      return this.#refused(certificate, origin, code)
     }
-    this.#certified.add(socket.once('close', () => this.#certified.delete(socket)))
     return { isTls: true, peerCertificate: { subject: subjectOf(certificate), commonName: commonNameOf(certificate) } }
   }
 
-  /** Closes all connections with a certificate. Node can verify one only during a handshake. */
-  #recheck (): void {
-    this.#trusted = new WeakSet()
-    const sockets = [...this.#certified]
-    this.#certified.clear()
-    for (const [index, socket] of sockets.entries()) {
-      const close = (): unknown => socket.destroy(new Error(trustChanged))
-      socket.once('close', this.#scheduler.later(recheckMs * index / sockets.length, close))
-    }
+  /** Audits a refusal, and returns its reason for the log, which merges equal lines. */
+  #refused (certificate: X509Certificate, origin: Origin, code: string): string {
+    const cause = `the client's certificate is invalid (${code})`
+    const names = `serial ${certificate.serialNumber} from ${String(certificate.issuer).split('\n').reverse().join()}`
+    this.#parts.audit.login(
+      { ...origin, principal: principalOf(subjectOf(certificate)).slice(0, auditedLengthMax) },
+      { mechanism: 'certificate', failure: `${cause}: ${names.slice(0, auditedLengthMax)}` }
+    )
+    return `${cause}; ${remedies[code] ?? 'it must be current, and its chain must lead to a CA in ca.pem'}`
   }
 }
 
-const trustOf = (files: TlsFiles | undefined): string => JSON.stringify([files?.ca, files?.crl])
+/** Node links the certificates of a handshake in the order in which they were sent, whoever issued them. */
+function sentWith (certificate: X509Certificate): X509Certificate[] {
+  const chain = [certificate]
+  for (const { issuerCertificate: next } of chain) {
+    if (next !== undefined && chain.length <= chainLengthMax) chain.push(next)
+  }
+  return chain
+}

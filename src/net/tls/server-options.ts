@@ -1,7 +1,7 @@
 /** The protocol versions, ciphers and options with which the broker serves TLS. */
 import { constants } from 'node:crypto'
 import type tls from 'node:tls'
-import type { TlsFiles } from '../../security/security-files.ts'
+import type { KeyPair } from '../../security/security-files.ts'
 
 /** Only suites with forward secrecy and authenticated encryption. AES-128 comes first, because it costs least. */
 const ciphers = [
@@ -17,12 +17,11 @@ const ciphers = [
 export const secureOptions = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION
 
 /** Returns the options for client ports. `ca` is never absent, which would make Node trust the public authorities. */
-export function serverOptions ({ cert, key, ca, crl }: Omit<TlsFiles, 'certificates'>): tls.SecureContextOptions {
+export function serverOptions ({ cert, key }: KeyPair, ca: readonly string[]): tls.SecureContextOptions {
   return {
     cert,
     key,
     ca: [...ca],
-    crl: [...crl],
     minVersion: 'TLSv1.2',
     ciphers,
     honorCipherOrder: true,

@@ -84,7 +84,6 @@ t.test('a file that cannot be followed is rejected, without quoting its password
       [scram('hunter2').replace('SCRAM-SHA-512', 'GSSAPI'), /sasl.mechanism must be/],
       [scram('hunter2"x'), /sasl.jaas.config must have the form/],
       [scram('hunter2').replace(' username', '\nusername'), /all but the last must end with \\/],
-      [`${scram('hunter2')}ssl.truststore.location=trust.jks`, /must be PEM.*keytool/],
       [`${scram('$' + '{env:hunter2}')}config.providers=env`, /config provider/],
       ['password: hunter2', /neither security.protocol nor bootstrap.servers/]
     ] as const
@@ -103,5 +102,5 @@ t.test('PEM may be in the file without line breaks, or in one store with its key
   const { tls } = await credentialsOf(read(`${start}ssl.truststore.certificates=${security.ca.replaceAll('\n', ' ')}`))
   t.match(tls, { ca: security.ca, cert, key })
   const cut = security.ca.split('\n').toSpliced(2, 1).join(' ')
-  await t.rejects(credentialsOf(read(`${start}ssl.truststore.certificates=${cut}`)), /CA certificate .* is damaged/)
+  await t.rejects(credentialsOf(read(`${start}ssl.truststore.certificates=${cut}`)), /CA certificate .* has a damaged/)
 })

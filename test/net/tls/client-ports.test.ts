@@ -7,13 +7,16 @@ import t, { type Test } from 'tap'
 import type { ListenerConfig } from '../../../src/base/config/listeners.ts'
 import { metrics } from '../../../src/base/metrics/metrics.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
+import { parseTrust } from '../../../src/broker/tls-trust.ts'
 import { Authority, dayMs } from '../../../src/cli/security/authority.ts'
+import { limitChains } from '../../../src/linux/chain-limits.ts'
 import { type Channel, openSocket } from '../../../src/net/client-socket.ts'
 import { Listener } from '../../../src/net/listener.ts'
 import { Acceptor, acceptorLimits, type AcceptorParts } from '../../../src/net/tls/acceptor.ts'
-import { ClientPorts, recheckMs } from '../../../src/net/tls/client-ports.ts'
+import { ClientPorts } from '../../../src/net/tls/client-ports.ts'
 import { readingMax } from '../../../src/net/tls/handshake-queue.ts'
 import { commonNameOf, subjectOf } from '../../../src/net/tls/subject.ts'
+import { noAudit } from '../../../src/security/audit.ts'
 import { SecurityFiles, type TlsFiles } from '../../../src/security/security-files.ts'
 import { until } from '../../until.ts'
 import { tlsParts } from './parts.ts'
@@ -24,6 +27,9 @@ const ca = authority.identity.cert
 const serverIdentity = async () => await authority.issue({ commonName: 'b', hosts: ['127.0.0.1'], validMs: dayMs })
 const [broker, alice] = [await serverIdentity(), await authority.issue({ commonName: 'alice', validMs: dayMs })]
 
+const revoking = async (cert: string): Promise<TlsFiles['crl']> =>
+  (await parseTrust(new Map([['crl.pem', Buffer.from(await authority.revocationList([cert]))]]), false)).lists
+
 type Options = Partial<ListenerConfig> & Pick<AcceptorParts, 'descriptorShortage'> & { connectionsMax?: number }
 
 /** A port whose protocol echoes. */
@@ -31,7 +37,7 @@ async function setUp (t: Test, { connectionsMax = 100, descriptorShortage, ...li
   const parts = tlsParts()
   const files = new SecurityFiles({ tls: { ...broker, ca: [ca], crl: [], certificates: [] } })
   const acceptor = new Acceptor({ ...parts, descriptorShortage }, { ...acceptorLimits, connectionsMax })
-  const policy = new ClientPorts(files, parts.scheduler)
+  const policy = new ClientPorts({ ...parts, files, audit: noAudit, limitChains })
     .portOf({ name: 'main', protocol: 'kafka', tls: 'required', certificate: false, ...listener })
   const channels: Channel[] = []
   const shared = new Uint8Array(1000)
@@ -127,7 +133,7 @@ t.test('a client certificate is optional, and only a valid one gets through', as
   const { secure, channels, lines, change } = await setUp(t, { certificate: true })
   const expired = await authority.issue({ commonName: 'old', validMs: -1000 })
   const revoked = await authority.issue({ commonName: 'revoked', validMs: dayMs })
-  change({ crl: [await authority.revocationList([revoked.cert])] })
+  change({ crl: await revoking(revoked.cert) })
   for (const identity of [expired, revoked, broker, await selfSigned([{ CN: ['alice'] }])]) {
     for (const maxVersion of ['TLSv1.2', 'TLSv1.3'] as const) {
       t.equal(await echo(secure({ ...identity, maxVersion })), undefined)
@@ -160,7 +166,7 @@ t.test('subjects are written as in RFC 2253, so that no value can pose as anothe
 })
 
 t.test('a new certificate serves new connections, and open ones stay', async t => {
-  const { secure, change, timers } = await setUp(t, { certificate: true })
+  const { secure, change } = await setUp(t, { certificate: true })
   const before = secure(alice)
   await echo(before)
   const renewed = await serverIdentity()
@@ -169,26 +175,11 @@ t.test('a new certificate serves new connections, and open ones stay', async t =
   await echo(after)
   t.equal(after.getPeerX509Certificate()!.serialNumber, new X509Certificate(renewed.cert).serialNumber)
   t.equal(await echo(before), 'ping')
-  t.equal(timers.size, 0)
-})
-
-t.test('a new revocation list closes the connections with a certificate, spread over a minute', async t => {
-  const { secure, change, timers } = await setUp(t, { certificate: true })
-  const [without, ...certified] = [secure(), secure(alice), secure(alice), secure(alice)]
-  for (const client of [without, ...certified]) await echo(client)
-  change({ crl: [await authority.revocationList([alice.cert])] })
-  const open = (): number => certified.filter(({ closed }) => !closed).length
-  await until(() => open() === 2)
-  t.same([...timers].map(({ delayMs }) => delayMs), [recheckMs / 3, 2 * recheckMs / 3])
-  for (const { fire } of timers) fire()
-  await until(() => open() === 0)
-  t.equal(await echo(without), 'ping')
-  t.equal(await echo(secure(alice)), undefined)
 })
 
 t.test('a handshake that began before a revocation does not escape it', async t => {
   const { secure, change, channels } = await setUp(t, { certificate: true })
-  const crl = [await authority.revocationList([alice.cert])]
+  const crl = await revoking(alice.cert)
   // The client has the server's first flight, and the server has yet to read the certificate.
   const client = secure({
     ...alice,

@@ -1,8 +1,8 @@
 /**
  * The long trials of security, on broker processes that they start on loopback. They need Linux.
  *
- * `npm run test:security -- [--trial upgrade|fuzz|flood|secrets] [--inputs 2000000] [--seed S] [--connections 1000]
- * [--seconds 60] [--short]`
+ * `npm run test:security -- [--trial upgrade|fuzz|flood|secrets|certificates] [--inputs 2000000] [--seed S]
+ * [--connections 1000] [--seconds 60] [--short]`
  */
 import { parseArgs } from 'node:util'
 import t, { type Test } from 'tap'
@@ -10,7 +10,7 @@ import { firstSeed } from '../../seeds.ts'
 
 const { values } = parseArgs({
   options: {
-    trial: { type: 'string', default: 'upgrade,fuzz,flood,secrets' },
+    trial: { type: 'string', default: 'upgrade,fuzz,flood,secrets,certificates' },
     inputs: { type: 'string', default: '2000000' },
     seed: { type: 'string', default: String(firstSeed) },
     connections: { type: 'string', default: '1000' },
@@ -33,6 +33,7 @@ const options = {
 }
 const trials: Readonly<Record<string, (t: Test) => Promise<void>>> = {
   upgrade: async t => await (await import('./upgrade.ts')).upgrade(t, options),
+  certificates: async t => await (await import('./certificates.ts')).certificates(t, options),
   fuzz: async t => await (await import('./fuzz.ts')).fuzz(t, options),
   flood: async t => await (await import('./flood.ts')).flood(t, options),
   secrets: async t => await (await import('./secrets.ts')).secrets(t, options)

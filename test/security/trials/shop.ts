@@ -41,7 +41,7 @@ class Ledger {
 export class Shop {
   readonly messages = new Ledger()
   readonly jobs = new Ledger()
-  readonly #errors: unknown[] = []
+  readonly errors: unknown[] = []
   readonly #pauseMs: number
   #sends = 0
   /** Stops the programs that run. */
@@ -61,7 +61,7 @@ export class Shop {
 
   /** Starts the programs, and then stops their predecessors, as a deployment does. */
   async deploy (optionsOf: (user: User) => RingMQOptions): Promise<void> {
-    const onError = (error: unknown): unknown => this.#errors.push(error)
+    const onError = (error: unknown): unknown => this.errors.push(error)
     const queue = await new JobQueue({ storage: new BrokerStorage(optionsOf('mailer')) }).start()
     // A job takes a worker two requests and its sender one, so a single worker would fall ever further behind.
     const handler = (value: string): void => this.jobs.deliver(value)
@@ -106,7 +106,7 @@ export class Shop {
         ledger.acknowledged.push(value)
         ledger.latenciesMs.push(performance.now() - startMs)
       } catch (error) {
-        this.#errors.push(error)
+        this.errors.push(error)
       }
       await sleep(this.#pauseMs)
     }
@@ -125,7 +125,7 @@ export class Shop {
   async #until (what: string, holds: () => boolean): Promise<void> {
     await until(holds, what).catch((error: Error) => {
       const missing = `${this.messages.missing.length} messages and ${this.jobs.missing.length} jobs are undelivered`
-      throw new Error(`${error.message}; ${missing}; the clients' last errors: ${this.#errors.slice(-5).join('; ')}`)
+      throw new Error(`${error.message}; ${missing}; the clients' last errors: ${this.errors.slice(-5).join('; ')}`)
     })
   }
 
@@ -141,12 +141,12 @@ export class Shop {
     const distinct = new Set(stored)
     t.same(messages.acknowledged.filter(value => !distinct.has(value)), [], 'every acknowledged message is stored')
     t.equal(stored.length, distinct.size, 'no message is stored twice')
-    const fatal = this.#errors.filter(error => !(error instanceof RingMQError && error.canRetry))
+    const fatal = this.errors.filter(error => !(error instanceof RingMQError && error.canRetry))
     t.same(fatal.map(String), [], 'no client has seen an error that is not retriable')
     for (const [name, { acknowledged, redeliveries, latenciesMs }] of Object.entries({ messages, jobs })) {
       t.comment(`${acknowledged.length} ${name}, ${redeliveries} delivered again; ${latenciesAsText(latenciesMs)}`)
     }
-    t.comment(`${this.#errors.length} errors reached the programs`, ...new Set(this.#errors.map(String)))
+    t.comment(`${this.errors.length} errors reached the programs`, ...new Set(this.errors.map(String)))
   }
 }
 

@@ -1,0 +1,98 @@
+/** Checks the CAs of client certificates and their revocation lists, and says what an operator must know of them. */
+import type { X509Certificate } from 'node:crypto'
+import { ClientTrust } from '../net/tls/client-trust.ts'
+import { attempt, blocksIn, certificatesIn } from '../net/tls/key-files.ts'
+import { RevocationList } from '../net/tls/revocation-list.ts'
+import { subjectOf } from '../net/tls/subject.ts'
+import { hasSigned, idsOf, isSameIssuer, isSameName } from '../net/tls/x509-fields.ts'
+import type { Revocations } from '../security/security-files.ts'
+import { fileIn, type Files } from './read-security-files.ts'
+
+interface List extends Revocations {
+  readonly file: string
+  readonly expiresAtMs: number
+  /** The CA in `ca.pem` that signed it. A list without one applies too, since it can only refuse clients. */
+  readonly signer: X509Certificate | undefined
+  /** Whether it has vanished from the folder, and is kept so that a careless copy admits nobody. */
+  readonly isMissing?: boolean
+}
+
+export interface Trust {
+  readonly authorities: readonly X509Certificate[]
+  readonly lists: readonly List[]
+  readonly clients: ClientTrust
+}
+
+export const isListName = (name: string): boolean => name === 'crl.pem' || /^[^.].*\.crl(\.pem)?$/.test(name)
+
+/** @throws Error  names the file and the remedy */
+export async function parseTrust (files: Files, isNeeded: boolean, previous?: Trust): Promise<Trust> {
+  const authorities = files.has('ca.pem') || isNeeded ? certificatesIn(fileIn(files, 'ca.pem')) : []
+  const lists: List[] = []
+  for (const file of files.keys().filter(isListName)) {
+    const damaged = `${file} has a damaged revocation list`
+    for (const der of blocksIn(fileIn(files, file), 'X509 CRL')) {
+      const list = attempt(damaged, () => new RevocationList(der))
+      const signer = authorities.find(ca => isSameName(idsOf(ca).subject, list.issuer) && list.isSignedBy(ca))
+      const issuer = signer === undefined ? list.issuer : idsOf(signer).subject
+      const serials = await list.serials().catch(() => Promise.reject(new Error(damaged)))
+      lists.push({ file, issuer, signer, serials, expiresAtMs: list.expiresAtMs })
+    }
+  }
+  for (const list of lists) checkSigner(list, lists, authorities)
+  if (previous !== undefined) lists.push(...missingLists(previous, authorities, lists))
+  return { authorities, lists, clients: new ClientTrust({ ca: authorities.map(String), crl: lists }) }
+}
+
+/** A list in a trusted CA's name must have its signature, unless it is plainly from a predecessor with that name. */
+function checkSigner (list: List, lists: readonly List[], authorities: readonly X509Certificate[]): void {
+  const isFalse = list.signer === undefined && authorities.some(ca => {
+    const { subject } = idsOf(ca)
+    return isSameIssuer(subject, list.issuer) || (isSameName(subject, list.issuer) && !hasList(ca, lists))
+  })
+  if (!isFalse) return
+  throw new Error(
+    `${list.file} has a list of "${list.issuer.name}" whose signature is not from that CA in ca.pem; ` +
+      'get the current list from the CA'
+  )
+}
+
+const hasList = (ca: X509Certificate, lists: readonly List[]): boolean =>
+  lists.some(({ signer }) => signer?.subject === ca.subject && signer.publicKey.equals(ca.publicKey))
+
+/** Returns the earlier lists without which a revoked certificate could log in again. */
+function missingLists (previous: Trust, authorities: readonly X509Certificate[], lists: readonly List[]): List[] {
+  const isTrusted = (old: X509Certificate): boolean =>
+    authorities.some(ca => ca.publicKey.equals(old.publicKey) || hasSigned(ca, old))
+  return previous.lists.filter(({ issuer, serials, signer }) =>
+    Object.keys(serials).length > 0 && !lists.some(list => isSameIssuer(list.issuer, issuer)) &&
+    (signer === undefined ? previous.authorities.every(isTrusted) : isTrusted(signer))
+  ).map(list => ({ ...list, isMissing: true }))
+}
+
+/** Returns what needs repair and what deserves a look, on a broker that accepts client certificates. */
+export function reviewTrust ({ lists, clients }: Trust, nowMs: number): { faults: string[], warnings: string[] } {
+  const faults: string[] = []
+  const warnings = [...clients.revoked].map(ca => `ca.pem: ${subjectOf(ca)} is revoked, so its clients are refused`)
+  const current = clients.anchors.filter(ca => ca.validFromDate.getTime() <= nowMs && nowMs < ca.validToDate.getTime())
+  if (current.length === 0) {
+    faults.push('every CA in ca.pem has expired, is revoked or is not valid yet, so no certificate can log in')
+  }
+  for (const ca of current.filter(ca => ca.ca && !hasList(ca, lists))) {
+    warnings.push(`ca.pem: ${subjectOf(ca)} has no revocation list in crl.pem, so all its certificates are accepted`)
+  }
+  for (const { file, issuer, signer, expiresAtMs, isMissing = false } of lists) {
+    const list = `${file}: the revocation list of "${issuer.name}"`
+    const isReplaced = lists.some(other => isSameIssuer(other.issuer, issuer) && other.expiresAtMs > expiresAtMs)
+    if (isMissing) {
+      // Without a signer, the list may be a leftover of a CA that is gone.
+      const notes = signer === undefined ? warnings : faults
+      notes.push(`${list} has vanished, and applies only until a restart; put it back if its CA is still in use`)
+    } else if (expiresAtMs < nowMs && !isReplaced) {
+      faults.push(`${list} has expired, so later revocations are unknown; get the current list from the CA`)
+    } else if (signer === undefined) {
+      warnings.push(`${list} applies, but its signature cannot be verified, because ca.pem lacks that CA`)
+    }
+  }
+  return { faults, warnings }
+}

@@ -1,0 +1,77 @@
+/** Reads a profile's certificates and key in any form that the broker reads, and returns them as plain PEM. */
+import { certificatesIn, chainOf, keyAsPem, type KeyFile, keyIn, storeIn } from '../../net/tls/key-files.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { readAs, readSecret } from '../secret-files.ts'
+
+/** A value that a profile contains, or the file that holds it. */
+export type Source = { readonly text: string } | { readonly file: string }
+
+export interface TlsSources {
+  readonly ca?: Source | undefined
+  readonly cert?: Source | undefined
+  readonly key?: Source | undefined
+  /** A PKCS #12 file in place of `cert` and `key`. */
+  readonly keystore?: Source | undefined
+  /** Opens `key` or `keystore`. */
+  readonly passphrase?: Source | undefined
+  /** Set if `ca` is a PKCS #12 file. */
+  readonly truststore?: { readonly password: string | undefined } | undefined
+  readonly servername?: string | undefined
+  readonly checksHost: boolean
+}
+
+export type TlsCredentials = Partial<Record<'ca' | 'cert' | 'key' | 'servername', string>> & {
+  readonly checksHost: boolean
+}
+
+/** What error messages need of the profile. One that is not bound has the keys of Kafka's properties. */
+interface Origin {
+  readonly label: string
+  readonly isBound: boolean
+}
+
+/** @throws CliError  its message never quotes a secret */
+export function tlsCredentials (tls: TlsSources, profile: Origin): TlsCredentials {
+  const { servername, checksHost } = tls
+  try {
+    return { servername, checksHost, ca: authoritiesOf(tls, profile), ...identityOf(tls, profile) }
+  } catch (error) {
+    throw error instanceof CliError ? error : new CliError((error as Error).message, exitCode.usage)
+  }
+}
+
+function authoritiesOf ({ ca, truststore }: TlsSources, { label }: Origin): string | undefined {
+  if (ca === undefined) return undefined
+  if (truststore === undefined) return certificatesIn(read(ca, `the CA certificate of ${label}`)).join('')
+  const password = { name: 'ssl.truststore.password', text: truststore.password }
+  return storeIn(readStore(ca, 'truststore', label), password).certificates.join('')
+}
+
+function identityOf (tls: TlsSources, { label, isBound }: Origin): { cert?: string, key?: string } {
+  const { cert, keystore, passphrase } = tls
+  if ((cert ?? tls.key ?? keystore) === undefined) return {}
+  const password = {
+    name: isBound ? 'tls.key_password_file' : keystore === undefined ? 'ssl.key.password' : 'ssl.keystore.password',
+    text: passphrase && ('text' in passphrase ? passphrase.text : readSecret(passphrase.file, "key's password"))
+  }
+  const { certificates = [], key } = keystore !== undefined
+    ? storeIn(readStore(keystore, 'keystore', label), password)
+    : {
+      certificates: cert && certificatesIn(read(cert, `the client certificate of ${label}`)),
+      key: tls.key && keyIn(read(tls.key, `the private key of ${label}`), password)
+    }
+  const chain = key === undefined ? [] : chainOf(key, certificates)
+  if (chain.length === 0) throw new Error(`${label} needs a client certificate and the private key that belongs to it`)
+  return { cert: chain.join(''), key: keyAsPem(key!) }
+}
+
+function readStore (source: Source, kind: string, label: string): KeyFile {
+  const file = read(source, `the ${kind} of ${label}`)
+  if (!file.bytes.includes('-----BEGIN ')) return file
+  throw new Error(`${file.name} is PEM; set ssl.${kind}.type=PEM in Kafka's properties, or tls.cert_file in a profile`)
+}
+
+const read = (source: Source, what: string): KeyFile =>
+  'text' in source
+    ? { name: what, bytes: Buffer.from(source.text) }
+    : readAs(source.file, what, bytes => ({ name: `${what} (${source.file})`, bytes }))

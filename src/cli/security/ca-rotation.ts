@@ -1,0 +1,143 @@
+/**
+ * Replaces the CA of a security folder. No connection fails if everybody has the result of one step before the next:
+ *
+ * ```
+ *                           add         swap       remove
+ *  trusted           old    old, new    old, new   new
+ *  brokers' issuer   old    old         new        new
+ * ```
+ * `next-ca.pem` holds the new CA meanwhile, and the rest of the clients' `ca.pem` is the old one. It is written first
+ * and deleted last, so that a step can be repeated after a crash. Other CAs in the brokers' `ca.pem` stay.
+ */
+import type { X509Certificate } from 'node:crypto'
+import { existsSync, readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { systemClock } from '../../base/clock.ts'
+import { readFiles } from '../../broker/read-security-files.ts'
+import { flawOf, type Identity, identityNames, parseIdentity } from '../../broker/tls-identity.ts'
+import { isListName } from '../../broker/tls-trust.ts'
+import { ClientTrust } from '../../net/tls/client-trust.ts'
+import { subjectOf } from '../../net/tls/subject.ts'
+import { hasSigned } from '../../net/tls/x509-fields.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { type NewFile, readText, replaceFiles } from '../secret-files.ts'
+import { Authority } from './authority.ts'
+import { hostsIn, readCertificates } from './certificate-hosts.ts'
+import { listsIn } from './list-files.ts'
+import { outOfOrder } from './secret-rotation.ts'
+import { clientTrustFiles, issueForBrokers, openAuthority, securityPaths } from './security-folder.ts'
+
+type Certificates = readonly X509Certificate[]
+
+/** Makes brokers and clients trust `foreign` too, or else a CA that it creates. */
+export async function addCa (dir: string, foreign: Certificates | undefined): Promise<void> {
+  const { ca, brokerCa, nextCa, nextCaKey, crl } = securityPaths(dir)
+  const [ofClients, ofBrokers] = [readCertificates(ca), readCertificates(brokerCa)]
+  if (existsSync(nextCa)) {
+    if (foreign !== undefined && foreign.join() !== readCertificates(nextCa).join()) {
+      throw outOfOrder(`the change to the CA in ${nextCa} has begun (delete that file to choose another)`, 'swap')
+    }
+  } else if (foreign === undefined) {
+    const { cert, key } = (await Authority.create()).identity
+    replaceFiles([{ path: nextCaKey, text: key }, publicFile(nextCa, cert)])
+  } else {
+    const unfit = foreign.find(({ ca, validToDate }) => !ca || validToDate.getTime() < systemClock.wallMs())
+    if (unfit !== undefined) throw new CliError(`--ca: ${subjectOf(unfit)} is no CA, or has expired`, exitCode.usage)
+    rmSync(nextCaKey, { force: true })
+    replaceFiles([publicFile(nextCa, foreign.join(''))])
+  }
+  const next = readCertificates(nextCa)
+  const extended = (old: Certificates): string => [...without(old, next), ...next].join('')
+  const files = [publicFile(brokerCa, extended(ofBrokers)), ...clientTrustFiles(dir, extended(ofClients))]
+  if (existsSync(nextCaKey) && existsSync(crl)) {
+    const { signed, others } = listsIn(crl, next)
+    files.push(publicFile(crl, others + await openAuthority(dir).revocationList([], signed)))
+  }
+  replaceFiles(files)
+}
+
+/** Issues the brokers' certificates from the new CA, or checks those of a foreign one. Returns the shared one. */
+export async function swapCa (dir: string): Promise<X509Certificate> {
+  const { brokerDir, nextCa, nextCaKey } = securityPaths(dir)
+  for (const [prefix, { file, chain }] of await outdatedIdentities(dir)) {
+    if (!existsSync(nextCaKey)) {
+      throw new CliError(
+        `${join(brokerDir, file)} is not a valid server certificate from the CA in ${nextCa}; ` +
+          'replace it and its key, include its intermediates, and repeat this step',
+        exitCode.rejected
+      )
+    }
+    const { cert, key } = await issueForBrokers(openAuthority(dir), hostsIn(chain[0]!))
+    const [certName, keyName] = identityNames(prefix)
+    replaceFiles([publicFile(join(brokerDir, certName), cert), { path: join(brokerDir, keyName), text: key }])
+  }
+  return (await identityIn(brokerDir, '')).chain[0]!
+}
+
+/** Ends the trust in the old CA, and keeps it in the subfolder `retired`. Returns the brokers' files that are gone. */
+export async function removeOldCa (dir: string): Promise<string[]> {
+  const { caKey, brokerCa, brokerDir, nextCa, nextCaKey } = securityPaths(dir)
+  if ((await outdatedIdentities(dir)).size > 0) throw outOfOrder("the brokers' certificate is from the old CA", 'swap')
+  const { old, next } = authoritiesIn(dir)
+  const kept = without(readCertificates(brokerCa), old)
+  // The list of an old intermediate still counts while its root is trusted, and the other way round.
+  const unrelated = old.filter(ca => !leadsTo([ca, ...old], kept) && !kept.some(below => hasSigned(ca, below)))
+  const lists = readdirSync(brokerDir).filter(isListName)
+    .map(name => ({ name, ...listsIn(join(brokerDir, name), unrelated) })).filter(({ signed }) => signed.length > 0)
+  const copy = (from: string, path: string): NewFile[] =>
+    existsSync(from) ? [{ path, text: readText(from, "the CA's key") }] : []
+  const retired = old.slice(0, 1).map(ca => join(dir, 'retired', ca.fingerprint.replaceAll(':', '').slice(0, 16)))
+  replaceFiles([
+    ...retired.flatMap(path => [publicFile(`${path}.pem`, old.join('')), ...copy(caKey, `${path}.key`)]),
+    publicFile(brokerCa, kept.join('')),
+    ...lists.filter(({ others }) => others !== '').map(({ name, others }) => publicFile(join(brokerDir, name), others)),
+    ...clientTrustFiles(dir, next.join('')),
+    ...copy(nextCaKey, caKey)
+  ])
+  const emptied = lists.filter(({ others }) => others === '').map(({ name }) => name)
+  for (const name of emptied) rmSync(join(brokerDir, name))
+  if (!existsSync(nextCaKey) && retired.length > 0) rmSync(caKey, { force: true })
+  for (const path of [nextCa, nextCaKey]) rmSync(path, { force: true })
+  return emptied
+}
+
+/** @throws CliError  the step `add` is not complete */
+function authoritiesIn (dir: string): { old: Certificates, next: Certificates } {
+  const { ca, brokerCa, nextCa } = securityPaths(dir)
+  if (!existsSync(nextCa)) throw outOfOrder('no replacement of the CA has begun', 'add')
+  const next = readCertificates(nextCa)
+  const lacking = [ca, brokerCa].find(path => without(next, readCertificates(path)).length > 0)
+  if (lacking !== undefined) throw outOfOrder(`${lacking} lacks the new CA`, 'add')
+  return { old: without(readCertificates(ca), next), next }
+}
+
+/** Returns the certificates to replace by the prefix of their files. A listener's may be from a third CA, and stay. */
+async function outdatedIdentities (dir: string): Promise<Map<string, Identity>> {
+  const { old, next } = authoritiesIn(dir)
+  const { brokerDir } = securityPaths(dir)
+  const prefixes = readdirSync(brokerDir).flatMap(name => /^.+\.(?=(cert\.pem|keystore\.p12)$)/.exec(name)?.[0] ?? [])
+  const outdated = new Map<string, Identity>()
+  for (const prefix of ['', ...prefixes]) {
+    const identity = await identityIn(brokerDir, prefix)
+    const isNew = leadsTo(identity.chain, next) && flawOf(identity, systemClock.wallMs()) === undefined
+    if (!isNew && (prefix === '' || leadsTo(identity.chain, old))) outdated.set(prefix, identity)
+  }
+  return outdated
+}
+
+async function identityIn (brokerDir: string, prefix: string): Promise<Identity> {
+  try {
+    return parseIdentity(await readFiles(brokerDir, identityNames(prefix)), prefix)
+  } catch (error) {
+    throw new CliError(`${brokerDir}: ${(error as Error).message}`)
+  }
+}
+
+/** Ignores expiry, because an expired CA must be replaceable. */
+const leadsTo = (chain: Certificates, authorities: Certificates): boolean =>
+  typeof new ClientTrust({ ca: authorities.map(String), crl: [] }).check(chain, 0) === 'number'
+
+const without = (all: Certificates, others: Certificates): Certificates =>
+  all.filter(({ raw }) => !others.some(other => other.raw.equals(raw)))
+
+const publicFile = (path: string, text: string): NewFile => ({ path, text, isPublic: true })

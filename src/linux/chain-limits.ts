@@ -1,0 +1,39 @@
+/**
+ * Bounds the work that a stranger's certificate chain can cause. Node lets OpenSSL go on after it has found a chain
+ * untrusted, so it verifies up to 100 signatures with keys that the stranger chose. Node has no option for the limits,
+ * but it exports OpenSSL's functions and a context's `SSL_CTX` for addons.
+ */
+import type { SecureContext } from 'node:tls'
+import { inspect } from 'node:util'
+import { ffiProblem, loadFfi } from './ffi.ts'
+
+/** The CAs between a client's certificate and the trusted one. */
+const intermediatesMax = 3
+/** Java's limit for a message of the handshake. */
+const chainBytesMax = 32n * 1024n
+/** SSL_CTRL_SET_MAX_CERT_LIST in openssl/ssl.h. */
+const setMaxCertList = 51
+
+const load = () =>
+  loadFfi().dlopen(null, {
+    SSL_CTX_set_verify_depth: { return: 'void', arguments: ['pointer', 'i32'] },
+    SSL_CTX_ctrl: { return: 'i64', arguments: ['pointer', 'i32', 'i64', 'pointer'] }
+  })
+let openSsl: ReturnType<typeof load> | undefined
+
+/** @returns why the context keeps OpenSSL's own limits; undefined if they were lowered */
+export function limitChains ({ context }: SecureContext): string | undefined {
+  const problem = ffiProblem()
+  if (problem !== undefined) return problem
+  const [, address] = /^\[External: ([1-9a-f][\da-f]+)\]$/.exec(inspect(context._external, { colors: false })) ?? []
+  if (address === undefined) return 'this version of Node.js does not expose the TLS context'
+  try {
+    openSsl ??= load()
+  } catch {
+    return "this build of Node.js does not export OpenSSL's functions"
+  }
+  const pointer = BigInt(`0x${address}`)
+  openSsl.functions.SSL_CTX_set_verify_depth(pointer, intermediatesMax)
+  openSsl.functions.SSL_CTX_ctrl(pointer, setMaxCertList, chainBytesMax, 0n)
+  return undefined
+}

@@ -1,0 +1,98 @@
+/**
+ * Reads revocation lists (RFC 5280, section 5.1). OpenSSL cannot check them for the broker, because it demands a list
+ * from every CA of a chain. A list can have hundreds of thousands of entries, so no tree of objects is built for them.
+ */
+import { constants, verify, type X509Certificate } from 'node:crypto'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Revocations } from '../../security/security-files.ts'
+import {
+  childrenOf,
+  type Element,
+  elementsIn,
+  hexOf,
+  idsOf,
+  isSameIssuer,
+  type IssuerId,
+  issuerIdOf,
+  tags
+} from './x509-fields.ts'
+
+const entriesPerTurn = 5000
+const [utcTime, generalizedTime] = [0x17, 0x18]
+const pssOid = '2a864886f70d01010a'
+/** The OIDs of each hash function, and of RSA, ECDSA and DSA with it. EdDSA and ML-DSA name no hash function. */
+const hashes = {
+  sha1: ['2b0e03021a', '2a864886f70d010105', '2a8648ce3d0401', '2a8648ce380403'],
+  sha224: ['608648016503040204', '2a864886f70d01010e', '2a8648ce3d040301', '608648016503040301'],
+  sha256: ['608648016503040201', '2a864886f70d01010b', '2a8648ce3d040302', '608648016503040302'],
+  sha384: ['608648016503040202', '2a864886f70d01010c', '2a8648ce3d040303'],
+  sha512: ['608648016503040203', '2a864886f70d01010d', '2a8648ce3d040304']
+}
+
+export class RevocationList {
+  readonly issuer: IssuerId
+  /** Infinity for a list that announces no successor. */
+  readonly expiresAtMs: number
+  readonly #signed: Buffer
+  readonly #algorithm: Element[]
+  readonly #signature: Buffer
+  readonly #entries: Buffer
+
+  /** @throws Error  the bytes are no list */
+  constructor (der: Buffer) {
+    const [signed, algorithm, signature] = childrenOf(childrenOf({ content: der })[0])
+    const [, issuer, thisUpdate, ...rest] = childrenOf(signed).filter(({ tag }) => tag !== tags.integer)
+    if (signature === undefined || timeOf(thisUpdate) === undefined) throw new Error('it is no revocation list')
+    this.issuer = issuerIdOf(issuer!, rest.find(({ tag }) => tag === tags.first))
+    this.expiresAtMs = timeOf(rest[0]) ?? Infinity
+    this.#signed = signed!.whole
+    this.#algorithm = childrenOf(algorithm)
+    this.#signature = signature.content.subarray(1)
+    this.#entries = rest.find(({ tag }) => tag === tags.sequence)?.content ?? Buffer.alloc(0)
+  }
+
+  isSignedBy ({ publicKey: key }: X509Certificate): boolean {
+    const [oid, parameters] = this.#algorithm
+    try {
+      if (hexOf(oid) !== pssOid) return verify(hashOf(oid), this.#signed, key, this.#signature)
+      const [hash] = childrenOf(childrenOf(childrenOf(parameters).find(({ tag }) => tag === tags.first))[0])
+      const padding = constants.RSA_PKCS1_PSS_PADDING
+      return verify(hashOf(hash) ?? 'sha1', this.#signed, { key, padding }, this.#signature)
+    } catch {
+      return false // the algorithm is for another type of key
+    }
+  }
+
+  /** Lets the event loop run meanwhile. @throws Error  an entry is damaged */
+  async serials (): Promise<Revocations['serials']> {
+    const groups: Record<string, string[]> = {}
+    let count = 0
+    for (const entry of elementsIn(this.#entries)) {
+      const [number] = elementsIn(entry.content)
+      const serial = hexOf(number)!
+      const group = groups[serial.slice(-2)] ??= []
+      group.push(serial)
+      if (++count % entriesPerTurn === 0) await nextTurn()
+    }
+    return Object.fromEntries(Object.entries(groups).map(([end, serials]) => [end, `,${serials.join()},`]))
+  }
+}
+
+export function isRevoked (certificate: X509Certificate, lists: readonly Revocations[]): boolean {
+  if (lists.length === 0) return false
+  const { serial, issuer } = idsOf(certificate)
+  return lists.some(list =>
+    isSameIssuer(list.issuer, issuer) && list.serials[serial.slice(-2)]?.includes(`,${serial},`)
+  )
+}
+
+const hashOf = (oid: Element | undefined): string | undefined =>
+  Object.entries(hashes).find(([, oids]) => oids.includes(hexOf(oid)!))?.[0]
+
+function timeOf (element: Element | undefined): number | undefined {
+  if (element?.tag !== utcTime && element?.tag !== generalizedTime) return undefined
+  const text = element.content.toString()
+  const century = element.tag === generalizedTime ? '' : text < '50' ? '20' : '19'
+  const timeMs = Date.parse(`${century}${text}`.replace(/^(....)(..)(..)(..)(..)/, '$1-$2-$3T$4:$5:'))
+  return Number.isNaN(timeMs) ? undefined : timeMs
+}
