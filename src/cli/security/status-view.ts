@@ -30,7 +30,8 @@ export function statusAsText (brokers: readonly BrokerSecurity[], nowMs: number)
     ...responded.flatMap(broker => warningsOf(broker, nowMs)),
     ...adviceOn(responded, responded.length === brokers.length && faults.length === 0)
   ]
-  return [brokerTable(responded), ...findingTable(responded, nowMs), ...notes.map(printable)].join('\n')
+  const tables = [brokerTable(responded), ...loginTable(responded), ...findingTable(responded, nowMs)]
+  return [...tables, ...notes.map(printable)].join('\n')
 }
 
 /** Returns a line for everything that an operator must repair on the brokers that responded. */
@@ -39,6 +40,12 @@ export function faultsOf (brokers: readonly BrokerSecurity[]): string[] {
   return [
     ...responded.flatMap(({ name, problems }) =>
       problems.map(problem => `broker ${name} keeps using its previous files, and could not restart: ${problem}`)
+    ),
+    ...responded.flatMap(({ name, faults }) => faults.map(fault => `broker ${name}: ${fault}`)),
+    ...responded.flatMap(({ name, logins }) =>
+      logins.filter(({ fault }) => fault !== '').map(({ listener, kind, fault }) =>
+        `broker ${name} admits nobody by ${kind} at listener ${listener}: ${fault}`
+      )
     ),
     ...secretMismatch(responded.filter(({ secrets }) => secrets.length > 0)),
     ...responded.filter(({ fenced }) => fenced === true)
@@ -84,6 +91,15 @@ function brokerTable (brokers: readonly Responded[]): string {
   return table.toString()
 }
 
+function loginTable (brokers: readonly Responded[]): string[] {
+  if (brokers.every(({ logins }) => logins.length === 0)) return []
+  const table = new Table(['broker', 'listener', 'login', 'state'])
+  for (const { name, logins } of brokers) {
+    for (const { listener, kind, fault } of logins) table.push([name, listener, kind, fault === '' ? 'ready' : 'fails'])
+  }
+  return [table.toString()]
+}
+
 function findingTable (brokers: readonly Responded[], nowMs: number): string[] {
   if (brokers.every(({ findings }) => findings.length === 0)) return []
   const table = new Table(['broker', 'tolerated', 'from', 'listener', 'open', 'in total', 'last seen'])
@@ -100,13 +116,14 @@ function findingTable (brokers: readonly Responded[], nowMs: number): string[] {
 const describe = ({ kind, principal, operation, resource }: Finding): string =>
   kind === 'would-deny' ? `${principal} lacks ${operation} on ${resource}` : kind.replace('-', ' ')
 
-function warningsOf ({ name, certificates, omitted, auditLost }: Responded, nowMs: number): string[] {
+function warningsOf ({ name, certificates, omitted, auditLost, warnings }: Responded, nowMs: number): string[] {
   return [
     ...certificates.filter(({ expiresMs }) => expiresMs < nowMs + expiresSoonMs).map(({ file, subject, expiresMs }) =>
       `${file} (${subject}) ${expiresMs < nowMs ? 'expired' : 'expires'} on ${dayOf(expiresMs)}`
     ),
     ...omitted > 0 ? [`${plural(omitted, 'more finding')} did not fit into the list`] : [],
-    ...auditLost > 0 ? [`the audit log lacks ${plural(auditLost, 'event')}`] : []
+    ...auditLost > 0 ? [`the audit log lacks ${plural(auditLost, 'event')}`] : [],
+    ...warnings
   ].map(warning => `broker ${name}: ${warning}`)
 }
 

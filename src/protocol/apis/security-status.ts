@@ -47,6 +47,18 @@ export const securityStatus = defineApi({
     /** The number of findings that did not fit into the list. */
     omitted: int64().or(0),
     /** The number of events that are missing from the audit log. */
-    auditLost: int64().or(0)
+    auditLost: int64().or(0),
+    /** What else an operator must repair. */
+    faults: array(string()).or([]).tagged(0),
+    /** What deserves a look, but keeps nobody out. */
+    warnings: array(string()).or([]).tagged(1),
+    /** Each way to log in that a listener offers. */
+    logins: array({
+      listener: string(),
+      /** `password`, `token`, `certificate` or `sign-in`. */
+      kind: string(),
+      /** Why nobody can log in this way; empty if its preconditions hold. */
+      fault: string()
+    }).or([]).tagged(2)
   }
 })
