@@ -6,6 +6,7 @@ import type { explainAccess } from '../../../protocol/apis/explain-access.ts'
 import { sumFindings } from '../../../security/audit-findings.ts'
 import { canonicalAddress } from '../../../security/ip-address.ts'
 import { secretFingerprint } from '../../../security/secret-fingerprint.ts'
+import { claimWarnings } from '../../gateway/owner-warnings.ts'
 import type { SecurityReported } from '../../gateway/security-report.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
@@ -93,6 +94,7 @@ export function handleSecurityStatus (exchange: Exchange, _request: unknown, con
       certificates: tls?.certificates.map(({ expiresAtMs, ...names }) => ({ ...names, expiresMs: expiresAtMs })),
       problems,
       secrets: clusterSecrets?.map(secretFingerprint),
+      warnings: [...reports.flatMap(report => report.scheduleWarnings), ...claimWarnings(context.gateway)],
       ...sumFindings(reports, findingsMax),
       auditLost: security?.auditLost()
     }
