@@ -105,6 +105,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   snappy: ['src/record/compression.ts'],
   '@node-rs/crc32': ['src/base/encoding/crc32c.ts'],
   jose: ['src/net/login/tokens.ts'],
+  'openid-client': ['src/net/http/console/identity-provider.ts'],
   pino: ['src/base/logging/logger.ts'],
   'prom-client': ['src/net/http/metrics-page.ts'],
   re2js: ['src/base/text/pattern.ts'],

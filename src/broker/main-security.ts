@@ -33,6 +33,13 @@ export async function watchTokenKeys (
   new TokenKeysWatch(config, { ...parts, files, unknownKeys }).run().catch(() => {})
 }
 
+/** Keeps trying the console's sign-in, if it is configured. The start does not wait for the provider. */
+export async function watchSignIn (config: BrokerConfig, files: SecurityFiles, parts: WatchParts): Promise<void> {
+  if (config.securityMode === 'off' || config.httpConsole === 'off' || config.oauthClientId === '') return
+  const { SignInWatch } = await import('./sign-in-watch.ts')
+  new SignInWatch(config, files, parts.logger).run(parts.signal).catch(() => {})
+}
+
 /** Sends the threads every change of the files since `init` was made. */
 export function shareSecurityFiles (
   files: SecurityFiles,

@@ -2,8 +2,7 @@
 import type { HostPort } from '../base/address.ts'
 import { protocolRange } from '../base/versions.ts'
 import type { Gateway } from '../net/gateway/gateway.ts'
-import { ConsoleGate } from '../net/http/console/console-gate.ts'
-import type { ConsoleLogins } from '../net/http/console/console-logins.ts'
+import { ConsoleGate, type ConsoleGateParts } from '../net/http/console/console-gate.ts'
 import { DialPort, type DialTargets } from '../net/http/console/dial-port.ts'
 import { FrameKey, helloFrame, Purpose } from '../net/peers/frames.ts'
 import type { Caller } from '../security/caller.ts'
@@ -19,7 +18,7 @@ export interface ConsoleParts extends Pick<DialTargets, 'accept'> {
 
 export async function openConsole (parts: ConsoleParts): Promise<ConsoleGate> {
   const { init, gateway, accept } = parts
-  const [logins, tlsOf] = await Promise.all([openLogins(parts), linkTls(parts)])
+  const [{ logins, signIn }, tlsOf] = await Promise.all([openLogins(parts), linkTls(parts)])
   const dialPort = new DialPort({ route: (to, caller) => route(parts, to, caller, tlsOf()), accept })
   await dialPort.listen()
   const gate = new ConsoleGate({
@@ -28,7 +27,9 @@ export async function openConsole (parts: ConsoleParts): Promise<ConsoleGate> {
     broker: init.broker,
     hosts: init.config.httpHosts,
     metadata: gateway.metadata,
-    logins
+    publicUrl: init.config.httpPublicUrl,
+    logins,
+    signIn
   })
   gateway.attach({
     sweep: () => {},
@@ -42,18 +43,29 @@ export async function openConsole (parts: ConsoleParts): Promise<ConsoleGate> {
 
 async function openLogins (
   { init, ports, gateway: { logins, audit } }: ConsoleParts
-): Promise<ConsoleLogins | undefined> {
-  if (logins === undefined) return undefined
-  const { ConsoleLogins } = await import('../net/http/console/console-logins.ts')
+): Promise<Pick<ConsoleGateParts, 'logins' | 'signIn'>> {
+  if (logins === undefined) return { logins }
+  const { config } = init
+  const [{ ConsoleLogins }, { Cookies }, signing] = await Promise.all([
+    import('../net/http/console/console-logins.ts'),
+    import('../net/http/console/cookies.ts'),
+    config.oauthClientId === '' ? undefined : import('../net/http/console/sign-in.ts')
+  ])
   // A standalone broker may have no cluster secret. Its cookies then end with its process.
   const own = [Buffer.from(init.consoleSocket!.key)]
-  return new ConsoleLogins({
-    logins,
-    audit,
+  const wallMs = (): number => ports.clock.wallMs()
+  const cookies = new Cookies({
     clusterId: init.broker.clusterId,
+    loginMs: config.httpLoginMs,
     secrets: () => ports.securityFiles.current.clusterSecrets ?? own,
-    wallMs: () => ports.clock.wallMs()
+    stampOf: caller => logins.stampOf(caller),
+    wallMs
   })
+  const publicUrl = config.httpPublicUrl
+  return {
+    logins: new ConsoleLogins({ logins, audit, cookies, wallMs, publicUrl, hasSignIn: signing !== undefined }),
+    signIn: signing && new signing.SignIn({ settings: config, files: ports.securityFiles, logins, cookies })
+  }
 }
 
 /** Returns a function, because the secret can be replaced. Unlike a link, a client never falls back to plaintext. */

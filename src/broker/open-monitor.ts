@@ -20,7 +20,7 @@ export function openMonitor (parts: SamplerParts, logger: Logger): OpenMonitor {
   // The broker's start does not wait for the files.
   const opened = Monitor.open({
     config,
-    sender: { clusterId, clusterName: config.clusterName, broker: config.nodeId },
+    sender: { clusterId, clusterName: config.clusterName, broker: config.nodeId, publicUrl: config.httpPublicUrl },
     clock,
     logger,
     files: config.dataDir === 'memory' ? undefined : new MonitorFiles(disk, join(config.dataDir, 'meta'), logger),

@@ -8,6 +8,7 @@ import { type Clock, systemClock } from '../base/clock.ts'
 import { openLog, type LogOutput } from '../base/logging/logger.ts'
 import { MetricRow } from '../base/metrics/metrics.ts'
 import { cryptoRandom, type RandomSource } from '../base/prng.ts'
+import { pathPrefixOf } from '../base/public-url.ts'
 import type { ZoneTable } from '../base/timing/zones.ts'
 import type { PeerCalls as PeerCallsPort } from '../discovery/peer-calls.ts'
 import { Descriptors } from '../disk/descriptors.ts'
@@ -135,7 +136,7 @@ export function nodePorts (
       secureLinks(transport, config, parts)
       return openClientTls(parts)
     },
-    http: (pages, openConsole) => new HttpServer(pages, httpLimits, openConsole),
+    http: (pages, openConsole) => new HttpServer(pages, httpLimits, openConsole, pathPrefixOf(config.httpPublicUrl)),
     loadMonitor: thread > 0 || config.monitorIntervalMs === 0
       ? undefined
       : async () => (await import('./open-monitor.ts')).openMonitor,

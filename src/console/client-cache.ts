@@ -11,6 +11,8 @@ const idleMsMax = 60_000
 /** Shorter than the SDK's default, because a person is waiting, and proxies give up after a minute. */
 const timeoutMs = 15_000
 const responseTimeoutMs = 10_000
+/** Callers cannot restart these clients, and expect a change of a topic to apply to their next messages. */
+const topicAgeMsMax = 2000
 
 interface Entry {
   readonly clients: Clients
@@ -49,7 +51,7 @@ export class ClientCache {
       async to => await dial(this.#dialAt!, caller, to)
     )
     const options = { brokers: [{ host, port }], timeoutMs, responseTimeoutMs, clientId: 'ringmq-console' }
-    return clientsOn(new Cluster(options, security))
+    return clientsOn(new Cluster({ ...options, topicAgeMsMax }, security))
   }
 
   #close (key: string): void {

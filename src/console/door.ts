@@ -31,6 +31,8 @@ export interface Door extends Clients {
   /** Whether the caller has logged in with the form. */
   readonly hasCookie?: boolean
   readonly clusterId?: string
+  /** The path of `http.public_url`. */
+  readonly pathPrefix?: string | undefined
   /** The id of the broker that received the HTTP request. */
   readonly nodeId: number
   /** Aborted when the response is complete, the client has left, or its login has ended. */

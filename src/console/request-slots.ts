@@ -1,6 +1,6 @@
 /** Limits the open requests of the console's process, so that neither one user nor waiting requests can take all. */
 import type { Caller } from '../security/caller.ts'
-import { SharedPool } from './shared-pool.ts'
+import { SharedPool } from '../base/shared-pool.ts'
 
 export class RequestSlots {
   readonly #pools = {

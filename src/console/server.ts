@@ -8,7 +8,7 @@ import { delegationHeader, keyHeader, readDelegation } from '../security/delegat
 import { ClientCache } from './client-cache.ts'
 import type { Door, DoorEnv } from './door.ts'
 import { RequestSlots } from './request-slots.ts'
-import { SharedPool } from './shared-pool.ts'
+import { SharedPool } from '../base/shared-pool.ts'
 
 /** The memory for the bodies of all open requests. Short bodies do not count, so that uploads cannot block them. */
 const bodyPoolBytes = 128 * 1024 * 1024
@@ -65,11 +65,12 @@ export class ConsoleServer {
     if (signal.aborted) return
     if (body === undefined) return refuse(response, refusal ?? 'too many large requests are open on this broker; retry')
     if (delegation !== undefined) {
-      const { caller, hasCookie, broker: { nodeId, clusterId } } = delegation
+      const { caller, hasCookie, pathPrefix, broker: { nodeId, clusterId } } = delegation
       this.#doors.set(request, {
         ...this.#clients.lend(delegation, signal),
         caller,
         hasCookie,
+        pathPrefix,
         nodeId,
         clusterId,
         signal

@@ -40,11 +40,16 @@ export const ui = new Hono()
     return type === undefined ? context.notFound() : fileResponse(name, type)
   })
   // The page finds its screen from the address.
-  .get('/ui/*', () => fileResponse('index.html', 'text/html; charset=utf-8'))
+  .get('/ui/*', ({ req }) => fileResponse('index.html', 'text/html; charset=utf-8', page => relativeTo(req.path, page)))
 
-async function fileResponse (name: string, type: string): Promise<Response> {
+/** Makes the page's addresses relative, so that it works both directly and under any prefix of a proxy. */
+const relativeTo = (path: string, page: string): string =>
+  page.replaceAll('"/ui/', `"${'../'.repeat(path.split('/').length - 2)}ui/`)
+
+async function fileResponse (name: string, type: string, edit?: (text: string) => string): Promise<Response> {
   try {
-    return new Response(await readFile(new URL(name, folder)), { headers: { ...headers, 'content-type': type } })
+    const bytes = await readFile(new URL(name, folder))
+    return new Response(edit?.(bytes.toString()) ?? bytes, { headers: { ...headers, 'content-type': type } })
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
     return new Response("The console's page is not built. Run `npm ci` or `npm run build:ui` in RingMQ's folder.\n", {

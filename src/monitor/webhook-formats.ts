@@ -10,6 +10,8 @@ import type { Identity } from './evaluator.ts'
 export interface Sender extends Identity {
   /** The setting `cluster_name`. */
   readonly clusterName: string
+  /** The setting `http.public_url`. Without it, alerts have no links. */
+  readonly publicUrl?: string
 }
 
 export function bodyOf ({ name, format }: WebhookEntry, alerts: readonly Alert[], sender: Sender): object {
@@ -20,7 +22,7 @@ export function bodyOf ({ name, format }: WebhookEntry, alerts: readonly Alert[]
 const statusOf = ({ endsAtMs }: Alert): string => endsAtMs < 0 ? 'firing' : 'resolved'
 
 /** @param alerts  of one rule, as in a route of Alertmanager that groups by `alertname` */
-function forAlertmanager (receiver: string, alerts: readonly Alert[], { clusterName }: Sender): object {
+function forAlertmanager (receiver: string, alerts: readonly Alert[], { clusterName, publicUrl }: Sender): object {
   const entries = alerts.map(alert => {
     const { rule, severity, resource, subject, broker, summary, remedy, startsAtMs, endsAtMs, fingerprint } = alert
     return {
@@ -35,7 +37,7 @@ function forAlertmanager (receiver: string, alerts: readonly Alert[], { clusterN
       annotations: { summary, description: remedy },
       startsAt: new Date(startsAtMs).toISOString(),
       endsAt: endsAtMs < 0 ? '0001-01-01T00:00:00Z' : new Date(endsAtMs).toISOString(),
-      generatorURL: '',
+      generatorURL: publicUrl ? `${publicUrl}/ui/alerts` : '',
       fingerprint
     }
   })
@@ -49,7 +51,7 @@ function forAlertmanager (receiver: string, alerts: readonly Alert[], { clusterN
     groupLabels: { alertname, cluster: clusterName },
     commonLabels: common(entries.map(({ labels }) => labels)),
     commonAnnotations: common(entries.map(({ annotations }) => annotations)),
-    externalURL: '',
+    externalURL: publicUrl ? `${publicUrl}/ui` : '',
     alerts: entries
   }
 }
@@ -59,11 +61,13 @@ function common (all: ReadonlyArray<Readonly<Record<string, string>>>): object {
 }
 
 /** Clients choose the names of groups and tubes, so a name must not become a mention, a link or a further line. */
-function forSlack (alerts: readonly Alert[], { clusterName }: Sender): object {
+function forSlack (alerts: readonly Alert[], { clusterName, publicUrl }: Sender): object {
   const lines = alerts.map(alert => `[${statusOf(alert).toUpperCase()}] ${alert.summary.replace(/\p{Cc}/gu, ' ')}`)
   const [{ rule, severity, remedy }] = alerts as [Alert]
   const text = [`RingMQ ${clusterName}: ${rule} (${severity})`, ...lines]
-    .concat(alerts.some(({ endsAtMs }) => endsAtMs < 0) ? remedy : []).join('\n')
+    .concat(alerts.some(({ endsAtMs }) => endsAtMs < 0) ? remedy : [], publicUrl ? `${publicUrl}/ui/alerts` : []).join(
+      '\n'
+    )
   const escaped = text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;')
   return { text: escaped, mrkdwn: false, unfurl_links: false }
 }

@@ -27,6 +27,8 @@ export interface Delegation {
   /** Whether the caller has logged in with the form. */
   readonly hasCookie: boolean
   readonly broker: HostPort & { readonly nodeId: number, readonly clusterId: string }
+  /** The path of `http.public_url`. */
+  readonly pathPrefix?: string
   /** Takes a {@link DialRequest}. */
   readonly dialAt: LocalSocket
 }

@@ -41,9 +41,20 @@ export interface TlsFiles extends KeyPair {
   readonly certificates: readonly CertificateSummary[]
 }
 
+/** What the console's sign-in needs to talk to the identity provider. */
+export interface ProviderAccess {
+  readonly ca: string | undefined
+  readonly secret: string | undefined
+  /** Whether the secret is sent in the header `Authorization` rather than in the form. */
+  readonly usesBasic: boolean
+}
+
 /** Plain data, because it is sent to threads. It contains secrets and must never be logged. */
 export interface FileContents {
   readonly tls?: TlsFiles | undefined
+  readonly providerAccess?: ProviderAccess | undefined
+  /** The cause and the remedy if the console's sign-in does not work, or its files are invalid. */
+  readonly signInProblem?: string | undefined
   /** One or two secrets. Links are dialed with the first, and accepted with either. */
   readonly clusterSecrets?: readonly Uint8Array[] | undefined
   /** The SCRAM verifiers of `admin`, one RFC 5803 line for each mechanism. */

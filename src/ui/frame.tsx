@@ -16,9 +16,10 @@ import { usePolled } from './state/polling.ts'
 import { Problem, send } from './state/request.ts'
 import { distinct } from './screens/alerts.tsx'
 import { sections } from './screens/sections.tsx'
+import { root } from './text/root.ts'
 
 export function Frame (): VNode {
-  const { path } = useLocation()
+  const path = useLocation().path.slice(root.length)
   const me = usePolled(api('GET /me'), { isBackground: true })
   const main = useRef<HTMLElement>(null)
   // A change of tabs keeps the screen, with its scroll position.
@@ -76,7 +77,7 @@ function namesOf (path: string): string[] {
 }
 
 function Sidebar ({ me }: { me: Me }): VNode {
-  const { path } = useLocation()
+  const path = useLocation().path.slice(root.length)
   const [isOpen, setOpen] = useState(false)
   const alerts = usePolled(maySeeCluster(me) ? api('GET /alerts') : undefined, { isBackground: true })
   const firing = distinct(alerts.data?.firing ?? []).filter(alert => alert.silencedBy === null)
@@ -119,8 +120,8 @@ function Sidebar ({ me }: { me: Me }): VNode {
       </div>
       <div>
         v{me.version}
-        <a href='/api/v1/openapi.json'>API</a>
-        <a href='/ui/assets/licenses.txt' target='_blank'>Licences</a>
+        <a href={`${root}/api/v1/openapi.json`}>API</a>
+        <a href={`${root}/ui/assets/licenses.txt`} target='_blank'>Licences</a>
       </div>
     </footer>
   </aside>

@@ -8,14 +8,17 @@ import { loginsOffered } from './state/request.ts'
 import { useStore } from './state/store.ts'
 import { Frame } from './frame.tsx'
 import { Login } from './screens/login.tsx'
+import { root } from './text/root.ts'
 
 function Console (): VNode {
   const offered = useStore(loginsOffered)
-  return <LocationProvider scope='/ui'>
+  return <LocationProvider scope={`${root}/ui`}>
     {offered === undefined ? <Frame /> : <Login offered={offered} />}
   </LocationProvider>
 }
 
+// The icon's address is relative, and browsers would resolve it again for each screen.
+document.querySelector<HTMLLinkElement>('link[rel=icon]')!.href = `${root}/ui/assets/icon.svg`
 guardText()
 restoreTheme()
 watchDocument()

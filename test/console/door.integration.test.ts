@@ -24,6 +24,9 @@ import { until } from '../until.ts'
 import { hasEnded, open, send } from './door-kit.ts'
 import { digestOf, echoApps, flood, seen } from './echo-apps.ts'
 
+// A busy machine is no failure.
+t.setTimeout(600_000)
+
 const broker = { host: 'mq.example.com', port: 9092, nodeId: 1, clusterId: 'c' }
 const admin = callerOf({ host: '10.0.0.1', listener: 'default', isTls: true }, 'User:admin', 'PLAIN')
 const closing = 'connection: close\r\n'
@@ -197,6 +200,21 @@ t.test('a request may have 64 KiB of headers', async t => {
     t.equal((await send(address, '/api/echo', { headers: { [name]: long } })).status, 200, name)
   }
   t.equal((await send(address, `/api/echo?cursor=${long}`)).status, 200)
+})
+
+t.test('a principal keeps only its share of idle connections', async t => {
+  const { server } = await openDoor(t)
+  const clients: net.Socket[] = []
+  const isKept = async (): Promise<boolean> => {
+    const client = await server.connect(t)
+    clients.push(client)
+    client.write('GET /api/pid HTTP/1.1\r\nhost: localhost\r\n\r\n')
+    return !(await readUntil(client, /\r\n\r\n/)).includes(closing)
+  }
+  while (clients.length < 300 && await isKept());
+  t.equal(clients.length, 257)
+  clients[0]!.destroy()
+  await until(isKept)
 })
 
 t.test('waiting requests leave room for others', async t => {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { ReadBudget } from '../../src/console/api/search/pace.ts'
-import { SharedPool } from '../../src/console/shared-pool.ts'
+import { SharedPool } from '../../src/base/shared-pool.ts'
 
 t.test('owners that keep asking converge on equal shares', async t => {
   const pool = new SharedPool(300)

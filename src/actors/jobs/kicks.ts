@@ -34,8 +34,9 @@ export class Kicks {
     const tube = tubes().find(request.tube)
     // A kick goes to delayed jobs only if none is buried, so wait if every buried job has a change in flight.
     const row = tube?.buried.count === 0 ? tube.lastPicked('buried') : -1
+    const from = tube?.counts.buried === 0 && request.buriedOnly !== true ? 'delayed' : 'buried'
     if (busy.has(row)) busy.wait(row, () => this.handle(request, out))
-    else this.#kick({ request, count: 0, from: tube?.counts.buried === 0 ? 'delayed' : 'buried' }, out)
+    else this.#kick({ request, count: 0, from }, out)
   }
 
   #kick (kick: Kick, out: Outbox): void {

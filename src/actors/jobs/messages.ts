@@ -240,6 +240,8 @@ export interface AbandonJobs extends Request {
  */
 export interface KickJobs extends Request {
   readonly kind: 'kick-jobs'
+  /** Whether delayed jobs are left alone. Only the leader's own broker sets it. */
+  readonly buriedOnly?: boolean | undefined
   readonly tube: string
   readonly limit: number
 }

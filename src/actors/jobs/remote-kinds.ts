@@ -246,7 +246,7 @@ const kinds: Readonly<Record<JobMessage['kind'] | RemoteReply['kind'], RemoteKin
     progress: mayBytesUpTo(jobBounds.progressBytesMax),
     caller
   }, 'job-done'),
-  'kick-jobs': kind<KickJobs>({ tube: isTube, limit: isCount }, 'jobs-kicked'),
+  'kick-jobs': kind<KickJobs>({ tube: isTube, limit: isCount, buriedOnly: mayFlag }, 'jobs-kicked'),
   'find-job': kind<FindJob>(
     {
       id: isCount,

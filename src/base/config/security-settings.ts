@@ -12,6 +12,7 @@ import {
   orUnlimited,
   path,
   principal,
+  publicUrl,
   type Setting,
   setting,
   text,
@@ -76,8 +77,33 @@ export const securitySettings = {
     'security.oauth.ca_file',
     '',
     file,
-    'CA certificates (PEM) for `security.oauth.jwks_url`; empty: those that Node.js trusts'
+    'CA certificates (PEM) for requests to the issuer; empty: those that Node.js trusts'
   ),
+  oauthClientId: setting(
+    'security.oauth.client_id',
+    '',
+    text('a text, or empty'),
+    "The console's client id at the issuer, for sign-in by OpenID Connect; empty: no such sign-in"
+  ),
+  oauthClientSecretFile: setting(
+    'security.oauth.client_secret_file',
+    '',
+    file,
+    'File with the secret of `security.oauth.client_id`; empty: a public client'
+  ),
+  oauthScopes: setting(
+    'security.oauth.scopes',
+    'openid profile email',
+    text('names with spaces between them'),
+    "The scopes that the console's sign-in asks for"
+  ),
+  httpPublicUrl: setting(
+    'http.public_url',
+    '',
+    orEmpty(publicUrl),
+    "Address under which browsers reach the brokers, with the proxy's path prefix; sign-in and links in alerts use it"
+  ),
+  httpLoginMs: setting('http.login_time', '8h', duration(1000), 'Time for which a login to the console lasts'),
   listeners: setting(
     'listeners',
     '',
@@ -105,6 +131,13 @@ const groups: ReadonlyArray<ReadonlyArray<keyof SecurityConfig>> = [
   ['etcdUser', 'etcdPasswordFile']
 ]
 
+/** Settings that need another one, which also works alone. */
+const needs = [
+  ['oauthClientId', 'oauthIssuer'],
+  ['oauthClientId', 'httpPublicUrl'],
+  ['oauthClientSecretFile', 'oauthClientId']
+] as const
+
 /** Returns a line for each setting that another one needs and that is missing. */
 export function missingSecuritySettings (config: SecurityConfig): string[] {
   const problems = groups.flatMap(group => {
@@ -115,6 +148,10 @@ export function missingSecuritySettings (config: SecurityConfig): string[] {
         `${securitySettings[name].key} is missing; ${securitySettings[given].key} needs it`
       )
   })
+  for (const [given, name] of needs) {
+    if (config[given] === '' || config[name] !== '') continue
+    problems.push(`${securitySettings[name].key} is missing; ${securitySettings[given].key} needs it`)
+  }
   if (config.securityMode !== 'off' && config.securityDir === '') {
     problems.push(
       `security.dir is missing; security.mode ${config.securityMode} needs it. ` +

@@ -1,6 +1,7 @@
 /** Defines settings and the kinds of values that they take. No other module validates values or uses valibot. */
 import * as v from 'valibot'
 import { formatAddress, isHost, isWildcard, parseAddress, parseBindAddress } from '../address.ts'
+import { isPublicUrl, pathPrefixOf } from '../public-url.ts'
 import { expandHome, homeWarning } from './home-path.ts'
 import {
   type DurationUnit,
@@ -268,6 +269,15 @@ export const webHost = shaped(
   text => !/[\s@/\\?#*]/.test(text) && URL.canParse(`http://${text}`),
   'a host name with an optional port, such as mq.example.com or mq.example.com:8443'
 )
+export const publicUrl: Kind<string> = {
+  schema: v.pipe(
+    v.string(),
+    v.trim(),
+    v.check(isPublicUrl),
+    v.transform(text => new URL(text).origin + pathPrefixOf(text))
+  ) as Kind<string>['schema'],
+  allowed: "an address such as https://example.com/mq, without /ui or another of the broker's own paths"
+}
 export const httpsUrl = shaped(text => {
   const url = URL.parse(text)
   return url?.protocol === 'https:' && url.username === '' && url.password === ''

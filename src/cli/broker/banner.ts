@@ -30,7 +30,7 @@ export function banner (config: BrokerConfig, broker: Broker): string {
     `  sends    ${sendsText(config)}`,
     `  fetches  ${problem === undefined ? 'sendfile' : `copied, because ${problem}`}`,
     ...config.securityDir === '' ? [] : [`  security ${config.securityMode}: ${policy(first)}`],
-    ...config.httpConsole === 'off' ? [] : [`  console  ${consoleText(broker, listeners)}`],
+    ...config.httpConsole === 'off' ? [] : [`  console  ${consoleText(broker, listeners, config.httpPublicUrl)}`],
     `  health   curl http://${here}/health`,
     ...broker.listeners.slice(1).map(({ name, protocol, address, port }) =>
       name === defaultJobsListenerName
@@ -48,9 +48,10 @@ export function banner (config: BrokerConfig, broker: Broker): string {
   ].join('\n')
 }
 
-function consoleText (broker: Broker, listeners: readonly ListenerConfig[]): string {
+function consoleText (broker: Broker, listeners: readonly ListenerConfig[], publicUrl: string): string {
   const listener = listeners.find(({ http }) => http !== 'monitoring')
   if (listener === undefined) return 'off, because no listener requires a login or is on loopback (--http-console on)'
+  if (publicUrl !== '') return `${publicUrl}/ui`
   const { name, bind: { host }, tls } = listener
   const { port } = broker.listeners.find(bound => bound.name === name)!
   const scheme = tls === 'required' || tls === 'expected' ? 'https' : 'http'

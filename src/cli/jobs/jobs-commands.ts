@@ -154,7 +154,7 @@ export async function kickJobs (session: Session, flags: JobsFlags, names: reado
   const client = new JobClient(cluster)
   const kicked: Array<{ readonly tube: string, readonly kicked: number }> = []
   for (const name of names) {
-    // Limit the kick to buried jobs. If none is buried, the broker kicks delayed jobs, as beanstalkd does, and they
+    // Limit the kick to buried jobs. If none is buried, an older broker kicks delayed jobs, and they
     // would run too early.
     const { buried, failed } = await findTubeToKick(client, config, name)
     if (buried === 0 && failed > 0) {

@@ -65,6 +65,8 @@ export interface ClusterOptions extends SecurityOptions {
   readonly responseTimeoutMs?: number
   /** The client id that is sent with each request. */
   readonly clientId?: string | undefined
+  /** How long a topic's partitions and size limit are cached; five minutes by default. */
+  readonly topicAgeMsMax?: number
   /** The client's rack, for reads from followers. */
   readonly rack?: string | undefined
 }
@@ -82,6 +84,7 @@ export class Cluster {
   readonly responseTimeoutMs: number
   readonly clientId: string
   readonly rack: string | undefined
+  readonly topicAgeMsMax: number | undefined
   readonly #bootstrap: readonly HostPort[]
   readonly #security: ClientSecurity
   #nodes = new Map<number, HostPort>()
@@ -100,6 +103,7 @@ export class Cluster {
     this.responseTimeoutMs = options.responseTimeoutMs ?? options.timeoutMs
     this.clientId = options.clientId ?? defaultClientId
     this.rack = options.rack
+    this.topicAgeMsMax = options.topicAgeMsMax
     this.#bootstrap = options.brokers
     this.#security = security ?? new ClientSecurity(securityOf(options), this.responseTimeoutMs)
   }

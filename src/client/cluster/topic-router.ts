@@ -31,7 +31,8 @@ export class TopicRouter {
   /** Returns a topic's cached metadata, or undefined if it is missing or has expired. */
   get (name: string): KnownTopic | undefined {
     const known = this.#known.get(name)
-    return known === undefined || systemClock.monotonicMs() - known.sinceMs > ageMsMax ? undefined : known.topic
+    const { topicAgeMsMax = ageMsMax } = this.cluster
+    return known === undefined || systemClock.monotonicMs() - known.sinceMs > topicAgeMsMax ? undefined : known.topic
   }
 
   /**

@@ -437,9 +437,12 @@ export class JobClient {
     await this.#requests.send(jobTubes, () => ({ limit: 1 }))
   }
 
-  /** Makes buried jobs ready, or delayed ones if none is buried. @returns the number of jobs kicked */
+  /** Makes buried jobs ready. An older broker kicks delayed ones if none is buried. @returns how many */
   async kick (tube: string, limit: number): Promise<number> {
-    return (await this.#requests.send(jobTubes, () => ({ tube, kick: limit }), { right: 'Alter', canRepeat: false }))
+    return (await this.#requests.send(jobTubes, () => ({ tube, kick: limit, buriedOnly: true }), {
+      right: 'Alter',
+      canRepeat: false
+    }))
       .kicked
   }
 

@@ -28,11 +28,15 @@ for (const [path, same] of Map.groupBy(routes, ({ endpoint }) => endpoint.path))
 }
 
 let document: object | undefined
-api.get(documentPath, async () => json(document ??= (await import('./openapi.ts')).openApiDocument(sections)))
+api.get(
+  documentPath,
+  async ({ env }) => json(document ??= (await import('./openapi.ts')).openApiDocument(sections, env.door.pathPrefix))
+)
 
 api.all(
   '*',
-  ({ req }) => problemResponse(problemOf(notFound(`there is no route ${shown(req.path)}; see ${documentPath}`)))
+  ({ req, env: { door: { pathPrefix = '' } } }) =>
+    problemResponse(problemOf(notFound(`there is no route ${shown(req.path)}; see ${pathPrefix}${documentPath}`)))
 )
 
 async function respond ({ endpoint, handle }: Route, door: Door, request: Request): Promise<Response> {

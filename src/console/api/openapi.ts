@@ -71,7 +71,7 @@ function operation (tag: string, endpoint: Endpoint): object {
   }
 }
 
-export function openApiDocument (sections: Sections): object {
+export function openApiDocument (sections: Sections, pathPrefix = ''): object {
   const paths: Record<string, Record<string, object>> = {}
   for (const [tag, routes] of Object.entries(sections)) {
     for (const { endpoint } of routes) {
@@ -83,7 +83,7 @@ export function openApiDocument (sections: Sections): object {
   return {
     openapi: '3.1.0',
     info: { title: 'RingMQ', version },
-    servers: [{ url: basePath }],
+    servers: [{ url: pathPrefix + basePath }],
     security: [{ basic: [] }, { bearer: [] }, {}],
     paths,
     components: {

@@ -7,6 +7,7 @@
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { ListenerConfig } from '../../base/config/listeners.ts'
+import { withoutPrefix } from '../../base/public-url.ts'
 import type { Connection } from '../connection.ts'
 import { ConnectionStream, headerBytesMax, type HttpClient, type HttpExchange } from './connection-stream.ts'
 import type { Health } from './health.ts'
@@ -75,13 +76,18 @@ export class HttpServer {
   readonly #pages: HttpPages
   readonly #limits: HttpLimits
   readonly #openConsole: OpenConsole | undefined
+  readonly #pathPrefix: string
   #console: ReturnType<OpenConsole> | undefined
 
-  /** @param openConsole  absent if the broker has no console */
-  constructor (pages: HttpPages, limits: HttpLimits = httpLimits, openConsole?: OpenConsole) {
+  /**
+   * @param openConsole  absent if the broker has no console
+   * @param pathPrefix  every path is also served under it, so a proxy may keep or remove it
+   */
+  constructor (pages: HttpPages, limits: HttpLimits = httpLimits, openConsole?: OpenConsole, pathPrefix = '') {
     this.#pages = pages
     this.#limits = limits
     this.#openConsole = openConsole
+    this.#pathPrefix = pathPrefix
   }
 
   /** Serves a connection from its first bytes on, which are borrowed. */
@@ -101,7 +107,8 @@ export class HttpServer {
     const { createServer } = await import('node:http')
     const onRequest = (expectsContinue: boolean): http.RequestListener => (request, response) => {
       const stream = streamOf(request.socket)
-      const exchange = { request, response, stream, path: request.url!.split('?')[0]!, expectsContinue }
+      request.url = withoutPrefix(request.url!, this.#pathPrefix)
+      const exchange = { request, response, stream, path: request.url.split('?')[0]!, expectsContinue }
       stream.enqueue(response, () => {
         this.#route(exchange).catch(() => response.destroy())
       })

@@ -156,6 +156,18 @@ export class Logins {
     return await this.#decide(attempt, async () => await this.#checkToken(origin, token))
   }
 
+  /** Ends a sign-in through the identity provider. Its verified claims give the principal that a token's would. */
+  async bySignIn (
+    origin: Origin,
+    found: { readonly claims: Record<string, unknown> } | { readonly failure: string, readonly isTemporary?: boolean }
+  ): Promise<LoginResult> {
+    const claim = this.#options.listeners.find(({ name }) => name === origin.listener)?.tokenName
+    const verdict = 'claims' in found
+      ? this.#tokens.verdictOn(found.claims, claim)
+      : { ...found, principal: '', failure: `the sign-in failed: ${found.failure}` }
+    return await this.#decide({ origin, mechanism: 'OAUTHBEARER' }, () => verdict)
+  }
+
   /** Begins a SASL login with a mechanism that the listener offers. */
   converse (origin: Origin, mechanism: SaslMechanism, options?: AttemptOptions): Conversation {
     const attempt: Attempt = { ...options, origin, mechanism }

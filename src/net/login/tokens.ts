@@ -48,14 +48,15 @@ export class Tokens {
         clockTolerance: skewS,
         currentDate: new Date(clock.wallMs())
       })
-      return this.#verdictOn(payload, nameClaim)
+      return this.verdictOn(payload, nameClaim)
     } catch (error) {
       if (error instanceof jose.errors.JWKSNoMatchingKey) return this.#unknownKey(jose, token, jwksLoadedAtMs)
       return { principal: '', failure: `the token is invalid: ${problemOf(jose, error)}` }
     }
   }
 
-  #verdictOn (claims: Jose.JWTPayload, nameClaim: string | undefined): Verdict {
+  /** Finds the principal in claims whose signature, issuer and audience are verified. */
+  verdictOn (claims: Jose.JWTPayload, nameClaim: string | undefined): Verdict {
     const name = claims[nameClaim ?? 'sub']
     if (typeof name !== 'string' || !subjectPattern.test(name)) {
       return { principal: '', failure: `the token has no usable claim ${nameClaim ?? 'sub'}` }

@@ -20,7 +20,9 @@ export const jobTubes = defineApi({
     /** Whether the pause lasts until it is ended, in which case the tube need not exist. It needs feature level 14. */
     isEndless: bool().tagged(0),
     /** It applies to a pause. */
-    retry: retryToken.tagged(1)
+    retry: retryToken.tagged(1),
+    /** Whether a kick leaves delayed jobs alone even if none is buried. Older brokers ignore it. */
+    buriedOnly: bool().tagged(2)
   },
   response: {
     ...jobsError,

@@ -11,6 +11,7 @@ import { visible } from '../text/visible.ts'
 import { Button, Empty, Notice, type Parent } from './basics.tsx'
 import { Command } from './code.tsx'
 import { Dialog, openDialog } from './dialog.tsx'
+import { root } from '../text/root.ts'
 
 interface PageProps extends Parent {
   readonly title: string
@@ -138,7 +139,8 @@ function showCommands (): void {
     <Dialog title='This view as commands' kind='wide'>
       <div class='body'>
         <p class='muted'>
-          The console uses only the HTTP API, which the <a href='/api/v1/openapi.json'>OpenAPI document</a>{' '}
+          The console uses only the HTTP API, which the <a href={`${root}/api/v1/openapi.json`}>OpenAPI document</a>
+          {' '}
           describes. With your own certificate authority, add <code>--cacert</code> and its file.
         </p>
         {[...new Map(calls.map(call => [urlOf(call), call]))].map(([url, call]) => <Command key={url} call={call} />)}

@@ -22,6 +22,7 @@ import type * as pending from '../../console/api/schemas/pending.ts'
 import type * as schedules from '../../console/api/schemas/schedules.ts'
 import type * as topics from '../../console/api/schemas/topics.ts'
 import type { Call, Query } from '../text/command.ts'
+import { root } from '../text/root.ts'
 
 type Modules =
   typeof access |
@@ -57,5 +58,5 @@ export function api<Route extends keyof Routes> (
 
 /** Returns the address of a screen. @example link('topics', name, 'settings') */
 export function link (...segments: ReadonlyArray<string | number>): string {
-  return ['/ui', ...segments.map(segment => segmentOf(String(segment)))].join('/')
+  return [root, 'ui', ...segments.map(segment => segmentOf(String(segment)))].join('/')
 }

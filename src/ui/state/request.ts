@@ -4,12 +4,15 @@ import { Store } from './store.ts'
 
 /** The ways to log in that the listener offers. They are set while the browser has no valid login. */
 export const loginsOffered = new Store<readonly string[] | undefined>(undefined)
+/** The address at which a sign-in through the identity provider begins, if the broker has one. */
+export const signInUrl = new Store<string | undefined>(undefined)
 
 /** The fields of an RFC 9457 problem that the page uses. */
 interface ProblemBody {
   readonly title?: string
   readonly detail?: string
   readonly logins?: readonly string[]
+  readonly signIn?: string
 }
 
 export class Problem extends Error {
@@ -53,7 +56,8 @@ export async function send<Result> (call: Call<Result>, signal?: AbortSignal): P
   const body = parsed(text)
   if (response.ok && (body !== undefined || text === '')) return body as Result
   // A proxy in front of the broker responds in a format of its own.
-  const { title, detail, logins } = (body ?? {}) as ProblemBody
+  const { title, detail, logins, signIn } = (body ?? {}) as ProblemBody
+  if (logins !== undefined) signInUrl.set(signIn)
   if (response.status === 401) loginsOffered.set(logins ?? loginsOffered.value ?? ['password'])
   const foreign = `The response (status ${response.status}) is not RingMQ's. Check the proxy in front of it.`
   throw new Problem(response.status, detail ?? title ?? foreign)

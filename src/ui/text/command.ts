@@ -1,5 +1,6 @@
 /** Requests to the HTTP API as data, and as the curl commands that the console offers for them. */
 import { hiddenCharacters } from './visible.ts'
+import { root } from './root.ts'
 
 export type Query = Readonly<
   Record<string, string | number | boolean | ReadonlyArray<string | number> | null | undefined>
@@ -25,7 +26,7 @@ export function queryString (query: Query = {}): string {
 }
 
 export function urlOf ({ path, query }: Call): string {
-  return `/api/v1/${path}${queryString(query)}`
+  return `${root}/api/v1/${path}${queryString(query)}`
 }
 
 /** Quotes one word for a shell. Hidden characters become escapes, so what a user reads is what the shell runs. */

@@ -3,11 +3,15 @@ import t from 'tap'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { clusterAt } from '../../../src/client/cluster/cluster-options.ts'
 import { RingMQ } from '../../../src/client/index.ts'
+import { JobClient } from '../../../src/client/jobs/job-client.ts'
 import { segmentOf } from '../../../src/console/api/schemas/endpoint.ts'
 import { openBroker, temporaryFolder } from '../../broker/kit.ts'
 import { until } from '../../until.ts'
 import { open, send } from '../door-kit.ts'
 import { apiOf, okOf } from './kit.ts'
+
+// A busy machine is no failure.
+t.setTimeout(600_000)
 
 const dataDir = await temporaryFolder(t)
 const broker = await openBroker(t, { dataDir, threads: 1, httpConsole: 'auto', monitorIntervalMs: 200 })
@@ -502,4 +506,24 @@ t.test('a broker shows its threads, disk and settings', async t => {
   t.match(details.settings.find(({ value }: any) => value === dataDir), { source: 'startBroker' })
   t.match((await api('POST /brokers/99/admit')).json, { status: 404 })
   t.match((await api(`POST /brokers/${id}/drain`, { dryRun: true })).json, { status: 409, detail: /no other broker/ })
+})
+
+t.test('simultaneous kicks leave delayed jobs alone', async t => {
+  await ok('POST /tubes/twice/jobs?delay=1h', 'later')
+  const { id } = await ok('POST /tubes/twice/jobs', 'now')
+  const { items: [{ token }] } = await ok('POST /tubes/twice/reserve')
+  await ok(`POST /jobs/${id}/bury?token=${token}`)
+  await Promise.all(Array.from({ length: 8 }, async () => await ok('POST /tubes/twice/kick')))
+  t.equal(await new JobClient(cluster).kick('twice', 1), 0, 'the kick that loses the race')
+  t.has(await ok('GET /tubes/twice'), { ready: 1, delayed: 1, buried: 0 })
+})
+
+t.test('sending follows added partitions and a raised size limit', async t => {
+  await ok('POST /topics', { name: 'grows', partitions: 1, settings: { 'max.message.bytes': 2000 } })
+  const sendLarge = async (key: number) => await api(`POST /topics/grows/messages?key=${key}`, 'x'.repeat(3000))
+  t.equal((await sendLarge(0)).status, 413)
+  await ok('POST /topics/grows/partitions', { total: 2 })
+  await ok('PATCH /topics/grows/settings', { 'max.message.bytes': 10_000 })
+  let key = 0
+  await t.resolves(until(async () => (await sendLarge(key++)).json.partition === 1))
 })

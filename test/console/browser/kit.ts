@@ -98,9 +98,9 @@ export class Tab {
     this.#expected.push(pattern)
   }
 
-  async logIn (user: string, password: string): Promise<void> {
+  async logIn (user: string, password: string, at = '/ui'): Promise<void> {
     const { page } = this
-    await page.goto('/ui')
+    await page.goto(at)
     await page.getByLabel('User', { exact: true }).fill(user)
     await page.getByLabel('Password', { exact: true }).fill(password)
     await page.getByRole('button', { name: 'Log in' }).click()

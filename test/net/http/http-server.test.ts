@@ -157,7 +157,7 @@ t.test('a request has its time: to be sent, to be answered, to be read', async t
     const [name, bytes, own] of [
       ['half a line', 'GET /hea', {}],
       ['half the headers', 'GET /health HTTP/1.1\r\nhost: x\r\n', {}],
-      ['more bytes than are kept', request('GET /health', `x:${' '.repeat(20_000)}\r\n`), {}],
+      ['more bytes than are kept', request('GET /health', `x:${' '.repeat(150_000)}\r\n`), {}],
       ['a page that is never made', request('GET /metrics'), {
         metrics: async () => await new Promise<never>(() => {})
       }],
@@ -165,7 +165,8 @@ t.test('a request has its time: to be sent, to be answered, to be read', async t
     ] as const
   ) {
     const server = await Server.open(t, own, hasty)
-    await server.ask(t, bytes)
+    // Bytes that the server has not read turn its close into a reset.
+    await server.ask(t, bytes).catch(() => {})
     await server.ended(1)
     t.match(server.closed, [/an HTTP request timed out after 50 ms/], name)
   }

@@ -89,7 +89,7 @@ export const jobRoutes = [
 
   route(schemas.kickJobs, async (door, { params: { tube }, body: { limit = Infinity, dryRun } }) => {
     await explainDenial(door, 'Alter', 'tube', tube)
-    // Without buried jobs the broker would kick delayed ones, as beanstalkd does, and they would run too early.
+    // Without buried jobs an older broker would kick delayed ones, as beanstalkd does, and they would run too early.
     const count = Math.min(limit, (await requireTube(door, tube)).buried)
     return { executed: !dryRun, count: dryRun || count === 0 ? count : await door.jobs.kick(tube, count) }
   }),

@@ -68,5 +68,16 @@ export function proxyProblem (headers: IncomingHttpHeaders, listed: readonly str
   }
 }
 
+/**
+ * Returns whether the browser's address is `https`, which behind a proxy the connection does not tell. A client can lie
+ * in these headers, but no other site can make a browser do so.
+ */
+export function usesHttps (headers: IncomingHttpHeaders, isTls: boolean, publicUrl: string): boolean {
+  const { origin, host, referer = '', 'x-forwarded-proto': forwarded } = headers
+  if (`${publicUrl}/`.startsWith(`https://${host}/`)) return true
+  if (origin !== undefined) return origin.startsWith('https:')
+  return referer.startsWith('https:') || (forwarded === undefined ? isTls : /^https/i.test(String(forwarded)))
+}
+
 const nameOf = (host: string): string | undefined =>
   /[@/\\?#]/.test(host) ? undefined : URL.parse(`http://${host}`)?.hostname

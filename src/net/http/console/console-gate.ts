@@ -3,6 +3,8 @@
  * login form's. This module is loaded with the first request for `/ui` or `/api`.
  */
 import { formatAddress } from '../../../base/address.ts'
+import { callbackPath, pathPrefixOf, signInPath } from '../../../base/public-url.ts'
+import { SharedPool } from '../../../base/shared-pool.ts'
 import { consoleLevel } from '../../../base/versions.ts'
 import { anonymousCaller, originOf } from '../../../security/caller.ts'
 import type { Delegation, LocalSocket } from '../../../security/delegation.ts'
@@ -12,9 +14,12 @@ import { type Problem, respondWithProblem } from '../problem.ts'
 import { hostProblem, originProblem, proxyProblem } from './browser-safety.ts'
 import type { ConsoleLogins, Login } from './console-logins.ts'
 import { bodyBytesMax, Forwarder, tooLarge } from './forwarder.ts'
+import type { SignIn } from './sign-in.ts'
 
 /** Large enough for a token with many groups. */
 const formBytesMax = 64 * 1024
+/** The connections of a thread that stay open between requests. Principals share them. */
+const keptConnectionsMax = 512
 const loginPath = '/api/v1/login'
 const logoutPath = '/api/v1/logout'
 
@@ -23,23 +28,36 @@ export interface ConsoleGateParts extends Pick<Delegation, 'broker' | 'dialAt'> 
   readonly socket: LocalSocket
   /** The setting `http.hosts`. */
   readonly hosts: readonly string[]
+  /** The setting `http.public_url`. */
+  readonly publicUrl?: string
   readonly metadata: Pick<MetadataCache, 'cluster'>
   /** Undefined if security is off. */
   readonly logins: ConsoleLogins | undefined
+  readonly signIn?: SignIn | undefined
 }
 
 export class ConsoleGate {
   readonly #parts: ConsoleGateParts
   readonly #forwarder: Forwarder
+  /** The names that the operator has given for proxies. */
+  readonly #hosts: readonly string[]
+  readonly #pathPrefix: string
+  readonly #keptShares = new SharedPool(keptConnectionsMax)
+  readonly #kept = new WeakSet<object>()
 
   constructor (parts: ConsoleGateParts) {
     this.#parts = parts
     this.#forwarder = new Forwarder(parts.socket)
+    const { hosts, publicUrl = '' } = parts
+    this.#hosts = publicUrl === '' ? hosts : [...hosts, new URL(publicUrl).host]
+    this.#pathPrefix = pathPrefixOf(publicUrl)
   }
 
   async serve (exchange: HttpExchange): Promise<void> {
     const problem = this.#check(exchange) ?? await this.#route(exchange)
-    if (problem !== undefined) respondWithProblem(exchange, problem)
+    if (problem === undefined) return
+    if (problem.status === 403 || problem.status === 421) this.#parts.logins?.auditRefusal(exchange, problem.detail)
+    respondWithProblem(exchange, problem)
   }
 
   close (): void {
@@ -47,7 +65,7 @@ export class ConsoleGate {
   }
 
   #check (
-    { request: { headers }, stream: { client: { connection, listener } } }: HttpExchange
+    { request: { headers }, path, stream: { client: { connection, listener } } }: HttpExchange
   ): Problem | undefined {
     const { featureLevel } = this.#parts.metadata.cluster
     const { isTls } = connection.channel
@@ -65,18 +83,19 @@ export class ConsoleGate {
       return { status: 400, detail: 'the only supported Transfer-Encoding is chunked' }
     }
     if (Number(headers['content-length']) > bodyBytesMax) return tooLarge(bodyBytesMax)
-    return originProblem(headers, isTls, this.#parts.hosts)
+    // Some browsers name the provider as the origin of its redirect. The callback checks its state instead.
+    return path === callbackPath ? undefined : originProblem(headers, isTls, this.#hosts)
   }
 
   async #route (exchange: HttpExchange): Promise<Problem | undefined> {
     const { path } = exchange
-    if (!path.startsWith('/api')) return this.#serveFile(exchange)
+    if (!path.startsWith('/api')) return await this.#serveFile(exchange)
     return await (path === loginPath || path === logoutPath ? this.#serveForm(exchange) : this.#serveApi(exchange))
   }
 
   /** The files are public, because they contain the login form. */
-  #serveFile (exchange: HttpExchange): Problem | undefined {
-    const { request: { method, headers }, response, stream: { client } } = exchange
+  async #serveFile (exchange: HttpExchange): Promise<Problem | undefined> {
+    const { request: { method, headers }, response, path, stream: { client } } = exchange
     if (method !== 'GET' && method !== 'HEAD') return notAllowed('GET, HEAD')
     if (Number(headers['content-length']) > 0 || 'transfer-encoding' in headers) return tooLarge(0)
     const problem = client.listener.login === 'none' ? this.#hostProblem(exchange) : undefined
@@ -84,7 +103,9 @@ export class ConsoleGate {
     // A client that has not logged in must not keep a connection.
     response.setHeader('connection', 'close')
     client.admit!(anonymousOf(exchange).caller)
-    if (exchange.path === '/') response.writeHead(302, { location: '/ui', 'content-length': 0 }).end()
+    const { signIn } = this.#parts
+    if (signIn !== undefined && (path === signInPath || path === callbackPath)) return await signIn.serve(exchange)
+    if (path === '/') response.writeHead(302, { location: `${this.#pathPrefix}/ui`, 'content-length': 0 }).end()
     else this.#forwarder.forward(exchange, undefined)
     return undefined
   }
@@ -116,15 +137,25 @@ export class ConsoleGate {
     if (!stream.client.admit!(caller)) {
       return { status: 503, detail: 'the broker has too many connections; its log names the limit' }
     }
-    const fail = this.#forwarder.forward(exchange, { caller, hasCookie, broker, dialAt })
+    if (!this.#mayKeep(exchange, caller.principal)) response.setHeader('connection', 'close')
+    const fail = this.#forwarder.forward(exchange, { caller, hasCookie, broker, dialAt, pathPrefix: this.#pathPrefix })
     if (logins !== undefined) {
       response.once('close', logins.watch(login, () => fail({ status: 401, detail: 'the login has ended' })))
     }
     return undefined
   }
 
+  /** Without a share, one user's idle connections could fill the broker. */
+  #mayKeep ({ stream }: HttpExchange, principal: string): boolean {
+    if (this.#kept.has(stream)) return true
+    if (!this.#keptShares.take(principal, 1)) return false
+    this.#kept.add(stream.once('close', () => this.#keptShares.release(principal, 1)))
+    return true
+  }
+
   #hostProblem ({ request }: HttpExchange): Problem | undefined {
-    const { metadata, hosts, broker } = this.#parts
+    const { metadata, broker } = this.#parts
+    const hosts = this.#hosts
     const advertised = metadata.cluster.brokers.flatMap(other => [other, ...other.listeners ?? []])
     return hostProblem(request.headers, [...hosts, ...[broker, ...advertised].map(formatAddress)]) ??
       proxyProblem(request.headers, hosts)

@@ -2,13 +2,15 @@
  * Identifies the client of a request for the API, while security is not off: by its `Authorization` header, its cookie,
  * its certificate or its listener, in this order.
  */
+import { signInPath } from '../../../base/public-url.ts'
 import { type Audit, insecureKinds } from '../../../security/audit.ts'
 import { adminPrincipal, type Caller, originOf } from '../../../security/caller.ts'
 import type { LoginResult, Logins } from '../../login/logins.ts'
 import type { HttpExchange } from '../connection-stream.ts'
 import { challenges, logInByHeader, type Scheme, schemesOf } from '../http-guard.ts'
 import type { Problem } from '../problem.ts'
-import { type CookieParts, Cookies } from './cookies.ts'
+import { usesHttps } from './browser-safety.ts'
+import type { Cookies } from './cookies.ts'
 
 /** How often an open request checks whether its login has expired, or its password has changed. */
 const recheckMs = 1000
@@ -20,9 +22,13 @@ export interface Login {
   readonly expiresAtMs: number
 }
 
-export interface ConsoleLoginParts extends Omit<CookieParts, 'stampOf'> {
+export interface ConsoleLoginParts {
   readonly logins: Logins
   readonly audit: Audit
+  readonly cookies: Cookies
+  readonly publicUrl: string
+  readonly hasSignIn: boolean
+  wallMs(): number
 }
 
 const formFields: Record<Scheme, string> = { basic: 'password', bearer: 'token' }
@@ -34,7 +40,7 @@ export class ConsoleLogins {
 
   constructor (parts: ConsoleLoginParts) {
     this.#parts = parts
-    this.#cookies = new Cookies({ ...parts, stampOf: caller => parts.logins.stampOf(caller) })
+    this.#cookies = parts.cookies
   }
 
   async identify (exchange: HttpExchange): Promise<Login | Problem> {
@@ -46,15 +52,16 @@ export class ConsoleLogins {
     let login: Login = { caller: implied, hasCookie: false, expiresAtMs: Infinity }
     const result = await logInByHeader(logins, implied, schemes, authorization)
     if (result === undefined) {
-      const known = this.#cookies.read(cookie, implied)
+      const known = this.#cookies.read(cookie, implied, this.#isSecure(exchange))
       const isOffered = schemes.includes(known?.caller.mechanism === 'OAUTHBEARER' ? 'bearer' : 'basic')
       if (known !== undefined && isOffered) login = { ...known, hasCookie: true }
+      else if (this.#cookies.isIn(cookie)) this.auditRefusal(exchange, 'the cookie has expired or is not valid')
     } else if (result.kind === 'accepted') login = { ...result, hasCookie: false }
-    else return failureOf(exchange, result)
+    else return this.#failureOf(exchange, result)
 
     const { caller } = login
     if (caller.mechanism === 'none' && (listener.login === 'required' || listener.http === 'logged-in')) {
-      return unauthorized(exchange, 'this request requires a login')
+      return this.#unauthorized(exchange, 'this request requires a login')
     }
     // A starting broker may still have users and ACLs that were deleted during its absence.
     if (!logins.isReady && caller.principal !== adminPrincipal) return unavailable
@@ -73,17 +80,24 @@ export class ConsoleLogins {
     }
     const scheme = hasPassword ? 'basic' : 'bearer'
     if (!schemesOf(listener, origin).includes(scheme)) {
-      return unauthorized(exchange, `this listener does not accept a ${formFields[scheme]}`)
+      return this.#unauthorized(exchange, `this listener does not accept a ${formFields[scheme]}`)
     }
     const result = hasPassword
       ? await logins.byPassword(origin, { user, password })
       : await logins.byToken(origin, token as string)
-    return result.kind === 'accepted' ? this.#cookies.issue(result, isSecure(exchange)) : failureOf(exchange, result)
+    return result.kind === 'accepted'
+      ? this.#cookies.issue(result, this.#isSecure(exchange))
+      : this.#failureOf(exchange, result)
   }
 
   /** Returns the values of `Set-Cookie`. */
   logOut (exchange: HttpExchange): string[] {
-    return this.#cookies.removals(isSecure(exchange))
+    return this.#cookies.removals(this.#isSecure(exchange))
+  }
+
+  /** Records a request that was refused before its credentials could name a user. */
+  auditRefusal ({ stream: { client: { connection, listener } } }: HttpExchange, failure: string): void {
+    this.#parts.audit.login({ ...originOf(connection, listener.name), principal: '' }, { mechanism: 'none', failure })
   }
 
   /** Calls `end` when the login expires or is withdrawn, until the returned function is called. */
@@ -99,30 +113,30 @@ export class ConsoleLogins {
       clearInterval(timer)
     }
   }
-}
 
-/** Behind a proxy that ends TLS, only the origin tells what the browser sees. */
-function isSecure ({ request, stream }: HttpExchange): boolean {
-  return request.headers.origin?.startsWith('https:') ?? stream.client.connection.channel.isTls
-}
+  #isSecure ({ request, stream }: HttpExchange): boolean {
+    return usesHttps(request.headers, stream.client.connection.channel.isTls, this.#parts.publicUrl)
+  }
 
-function failureOf (exchange: HttpExchange, { kind }: LoginResult): Problem {
-  return kind === 'rejected' ? unauthorized(exchange, 'the credentials are not valid') : unavailable
-}
+  #failureOf (exchange: HttpExchange, { kind }: LoginResult): Problem {
+    return kind === 'rejected' ? this.#unauthorized(exchange, 'the credentials are not valid') : unavailable
+  }
 
-function unauthorized ({ request, stream: { client: { connection, listener } } }: HttpExchange, text: string): Problem {
-  const schemes = schemesOf(listener, connection.channel)
-  const remedy = schemes.length > 0
-    ? ''
-    : listener.certificate
-    ? '; use a client certificate'
-    : '; passwords need https, or "plain" in the auth of a listener behind a proxy that ends TLS'
-  // A challenge would make the browser open its own dialog over the page's form.
-  const isPage = request.headers['x-requested-with'] !== undefined
-  return {
-    status: 401,
-    detail: text + remedy,
-    headers: isPage || schemes.length === 0 ? {} : { 'www-authenticate': schemes.map(scheme => challenges[scheme]) },
-    members: { logins: schemes.map(scheme => formFields[scheme]) }
+  #unauthorized ({ request, stream: { client: { connection, listener } } }: HttpExchange, text: string): Problem {
+    const schemes = schemesOf(listener, connection.channel)
+    const remedy = schemes.length > 0
+      ? ''
+      : listener.certificate
+      ? '; use a client certificate'
+      : '; passwords need https, or "plain" in the auth of a listener behind a proxy that ends TLS'
+    const signIn = this.#parts.hasSignIn ? this.#parts.publicUrl + signInPath : undefined
+    // A challenge would make the browser open its own dialog over the page's form.
+    const isPage = request.headers['x-requested-with'] !== undefined
+    return {
+      status: 401,
+      detail: text + remedy,
+      headers: isPage || schemes.length === 0 ? {} : { 'www-authenticate': schemes.map(scheme => challenges[scheme]) },
+      members: { logins: schemes.map(scheme => formFields[scheme]), signIn }
+    }
   }
 }

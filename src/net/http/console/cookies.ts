@@ -1,16 +1,22 @@
 /**
  * The cookie of a browser that has logged in. It is signed with a key from the cluster secret, so every broker accepts
- * it and none stores it. The signature covers the user's credentials, so a new password voids it.
+ * it and none stores it. The signature covers the user's credentials, so a new password voids it. The cookies of
+ * sign-ins in progress are signed in the same way.
  */
 import { hash, hmac, isSameKey } from '../../../sasl/scram-keys.ts'
 import { type Caller, callerOf, type LoginMechanism, type Origin } from '../../../security/caller.ts'
 
-export const cookieMsMax = 8 * 3600_000
+/** The time that a user has at the identity provider. */
+const attemptMs = 15 * 60_000
+/** The most that the cookies of unfinished sign-ins add to a request. Proxies often allow 8 KiB for all cookies. */
+const attemptsLengthMax = 5000
 /** Browsers accept a cookie with this prefix only from an `https` origin, and only for its own host. */
 const securePrefix = '__Host-'
 
 export interface CookieParts {
   readonly clusterId: string
+  /** The setting `http.login_time`. */
+  readonly loginMs: number
   /** Cookies are signed with the first, and accepted with any. */
   secrets(): readonly Uint8Array[]
   /** Returns a text that changes with the caller's credentials. */
@@ -38,27 +44,62 @@ export class Cookies {
   /** Returns the value of `Set-Cookie`. @param isSecure  whether the browser's origin is `https` */
   issue ({ caller, expiresAtMs }: CookieLogin, isSecure: boolean): string {
     const nowMs = this.#parts.wallMs()
-    const lifetimeMs = Math.min(cookieMsMax, expiresAtMs - nowMs)
+    const lifetimeMs = Math.min(this.#parts.loginMs, expiresAtMs - nowMs)
     const claims: Claims = [caller.principal, caller.mechanism, Math.floor(nowMs + lifetimeMs)]
-    const text = Buffer.from(JSON.stringify(claims)).toString('base64url')
-    const signature = this.#sign(this.#parts.secrets()[0]!, text, caller)
-    return this.#header(`${text}.${signature}`, Math.floor(lifetimeMs / 1000), isSecure)
+    return setCookie(this.#nameFor(isSecure), this.#seal(claims, caller), lifetimeMs)
   }
 
   /** Returns the values of `Set-Cookie` that delete the cookie. */
   removals (isSecure: boolean): string[] {
-    return [this.#header('', 0, false), ...isSecure ? [this.#header('', 0, true)] : []]
+    return [removalOf(this.#name), ...isSecure ? [removalOf(this.#nameFor(true))] : []]
   }
 
-  /** Returns the login of the first valid cookie in the header `Cookie`. */
-  read (header: string | undefined, origin: Origin): CookieLogin | undefined {
-    const pairs = header?.split(';').map(pair => pair.trim().split('=')) ?? []
-    for (const name of [securePrefix + this.#name, this.#name]) {
-      const value = pairs.find(([key]) => key === name)?.[1]
+  /**
+   * Returns the login of the first valid cookie in the header `Cookie`.
+   * @param isSecure  if so, only the prefixed name counts, because a sibling host can set a cookie under the other
+   */
+  read (header: string | undefined, origin: Origin, isSecure: boolean): CookieLogin | undefined {
+    const values = valuesOf(header)
+    for (const name of [this.#nameFor(true), ...isSecure ? [] : [this.#name]]) {
+      const value = values.get(name)
       const login = value === undefined ? undefined : this.#verify(value, origin)
       if (login !== undefined) return login
     }
     return undefined
+  }
+
+  /** Whether the header has the cookie of a login, valid or not. */
+  isIn (header: string | undefined): boolean {
+    return header?.includes(`${this.#name}=`) === true
+  }
+
+  /** Returns the values of `Set-Cookie` that store an attempt to sign in, and delete the oldest if there are many. */
+  keepAttempt (header: string | undefined, attempt: { readonly state: string }, isSecure: boolean): string[] {
+    const stem = `${this.#nameFor(isSecure)}-`
+    const value = this.#seal([attempt, this.#parts.wallMs() + attemptMs])
+    // A strict cookie would not come back with the provider's redirect.
+    const headers = [setCookie(stem + attempt.state, value, attemptMs, 'Lax')]
+    let length = headers[0]!.length
+    // Browsers list older cookies first.
+    for (const [name, earlier] of [...valuesOf(header)].reverse()) {
+      if (!name.startsWith(stem)) continue
+      length += name.length + earlier.length
+      if (length > attemptsLengthMax) headers.push(removalOf(name))
+    }
+    return headers
+  }
+
+  /** Returns the browser's attempt with this state, and the value of `Set-Cookie` that deletes it. */
+  takeAttempt<Attempt> (
+    header: string | undefined,
+    state: string,
+    isSecure: boolean
+  ): { attempt: Attempt, removal: string } | undefined {
+    const name = `${this.#nameFor(isSecure)}-${state}`
+    const [text = '', signature = ''] = valuesOf(header).get(name)?.split('.') ?? []
+    if (!this.#isSigned(text, signature)) return undefined
+    const [attempt, expiresAtMs] = JSON.parse(Buffer.from(text, 'base64url').toString()) as [Attempt, number]
+    return this.#parts.wallMs() < expiresAtMs ? { attempt, removal: removalOf(name) } : undefined
   }
 
   #verify (value: string, origin: Origin): CookieLogin | undefined {
@@ -67,23 +108,50 @@ export class Cookies {
     if (claims === undefined) return undefined
     const [principal, mechanism, expiresAtMs] = claims
     const caller = callerOf(origin, principal, mechanism)
-    const isSigned = this.#parts.secrets()
-      .some(secret => isSameKey(Buffer.from(this.#sign(secret, text, caller)), Buffer.from(signature)))
-    return isSigned && this.#parts.wallMs() < expiresAtMs ? { caller, expiresAtMs } : undefined
+    const isValid = this.#isSigned(text, signature, caller) && this.#parts.wallMs() < expiresAtMs
+    return isValid ? { caller, expiresAtMs } : undefined
   }
 
-  /** Listeners differ in the logins that they accept, so a cookie is valid only on the one that issued it. */
-  #sign (secret: Uint8Array, text: string, caller: Caller): string {
+  #seal (content: unknown, caller?: Caller): string {
+    const text = Buffer.from(JSON.stringify(content)).toString('base64url')
+    return `${text}.${this.#sign(this.#parts.secrets()[0]!, text, caller)}`
+  }
+
+  #isSigned (text: string, signature: string, caller?: Caller): boolean {
+    return this.#parts.secrets()
+      .some(secret => isSameKey(Buffer.from(this.#sign(secret, text, caller)), Buffer.from(signature)))
+  }
+
+  /**
+   * Listeners differ in the logins that they accept, so a login is valid only on the one that issued it.
+   * @param caller  undefined for an attempt to sign in, which therefore never passes for a login
+   */
+  #sign (secret: Uint8Array, text: string, caller: Caller | undefined): string {
     const key = hmac('SCRAM-SHA-256', secret, 'ringmq cookie key')
-    const signed = JSON.stringify([this.#parts.clusterId, caller.listener, text, this.#parts.stampOf(caller)])
+    const signed = JSON.stringify([
+      this.#parts.clusterId,
+      caller?.listener,
+      text,
+      caller && this.#parts.stampOf(caller)
+    ])
     return Buffer.from(hmac('SCRAM-SHA-256', key, signed)).toString('base64url')
   }
 
-  #header (value: string, seconds: number, isSecure: boolean): string {
-    const cookie = `${this.#name}=${value}; Max-Age=${seconds}; Path=/; HttpOnly; SameSite=Strict`
-    return isSecure ? `${securePrefix}${cookie}; Secure` : cookie
+  #nameFor (isSecure: boolean): string {
+    return isSecure ? securePrefix + this.#name : this.#name
   }
 }
+
+function setCookie (name: string, value: string, lifetimeMs: number, sameSite = 'Strict'): string {
+  const cookie = `${name}=${value}; Max-Age=${Math.floor(lifetimeMs / 1000)}; Path=/; HttpOnly; SameSite=${sameSite}`
+  return name.startsWith(securePrefix) ? `${cookie}; Secure` : cookie
+}
+
+const removalOf = (name: string): string => setCookie(name, '', 0)
+
+/** Only plain spaces are skipped. A browser does not protect a name that has other white space before its prefix. */
+const valuesOf = (header = ''): Map<string, string> =>
+  new Map(Array.from(header.matchAll(/(?:^|;) *([\w-]+)=([\w.-]*)/g), ([, name, value]) => [name!, value!]))
 
 function claimsOf (text: string): Claims | undefined {
   try {

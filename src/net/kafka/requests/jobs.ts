@@ -243,7 +243,7 @@ export function handleJobFind (
 
 export function handleJobTubes (
   exchange: Exchange,
-  { tube, kick, pauseMs, limit, isEndless, retry }: RequestOf<typeof jobTubes>,
+  { tube, kick, buriedOnly, pauseMs, limit, isEndless, retry }: RequestOf<typeof jobTubes>,
   context: RequestContext
 ): boolean {
   const lists = kick <= 0 && pauseMs < 0
@@ -265,7 +265,7 @@ export function handleJobTubes (
     return askLeader<JobsKicked>(
       exchange,
       context,
-      { kind: 'kick-jobs', tube, limit: kick },
+      { kind: 'kick-jobs', tube, limit: kick, buriedOnly },
       ({ errorCode, count }) => ({ errorCode, kicked: count })
     )
   }

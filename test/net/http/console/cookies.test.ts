@@ -1,7 +1,9 @@
 import t from 'tap'
-import { cookieMsMax, Cookies } from '../../../../src/net/http/console/cookies.ts'
+import { usesHttps } from '../../../../src/net/http/console/browser-safety.ts'
+import { Cookies } from '../../../../src/net/http/console/cookies.ts'
 import { callerOf } from '../../../../src/security/caller.ts'
 
+const loginMs = 8 * 3600_000
 const origin = { host: '10.0.0.1', listener: 'default', isTls: true }
 const caller = callerOf(origin, 'User:alice', 'PLAIN')
 const [first, second] = [Buffer.from('first'), Buffer.from('second')]
@@ -11,13 +13,14 @@ function open (expiresAtMs = Infinity) {
   const cookies = (): Cookies =>
     new Cookies({
       clusterId: state.clusterId,
+      loginMs,
       secrets: () => state.secrets,
       stampOf: () => state.stamp,
       wallMs: () => state.nowMs
     })
   const header = cookies().issue({ caller, expiresAtMs }, false)
   const cookie = header.split(';')[0]!
-  return { state, header, cookie, read: (text = cookie, at = origin) => cookies().read(text, at) }
+  return { state, header, cookie, cookies, read: (text = cookie, at = origin) => cookies().read(text, at, false) }
 }
 
 t.test('a cookie names its user at any address, among other cookies', async t => {
@@ -27,7 +30,7 @@ t.test('a cookie names its user at any address, among other cookies', async t =>
 })
 
 t.test('a cookie ends after eight hours, or with its token', async t => {
-  for (const [expiresAtMs, endMs] of [[Infinity, 1000 + cookieMsMax], [5000, 5000]] as const) {
+  for (const [expiresAtMs, endMs] of [[Infinity, 1000 + loginMs], [5000, 5000]] as const) {
     const { state, read } = open(expiresAtMs)
     state.nowMs = endMs - 1
     t.ok(read())
@@ -60,4 +63,32 @@ t.test('a changed or malformed cookie is no login', async t => {
   for (const value of [...values, claims, `${claims}.`, `${claims}.${signature.slice(1)}`]) {
     t.notOk(read(`${name}=${value}`), value)
   }
+})
+
+t.test('over https, a cookie needs exactly the prefix that browsers protect', async t => {
+  const { cookie, cookies } = open()
+  const prefixes = ['__Host-', '', '\u00a0__Host-', '__host-', '=__Host-']
+  t.same(prefixes.filter(prefix => cookies().read(`a=b; ${prefix}${cookie}`, origin, true)), ['__Host-'])
+  t.ok(usesHttps({}, true, ''))
+  t.ok(usesHttps({ 'x-forwarded-proto': 'https' }, false, ''))
+  t.ok(usesHttps({ referer: 'https://a/ui' }, false, ''))
+  t.ok(usesHttps({ host: 'a', origin: 'http://a' }, false, 'https://a/mq'))
+  t.notOk(usesHttps({ host: 'localhost:8080' }, false, 'https://a/mq'))
+})
+
+t.test('attempts to sign in are signed, expire, and do not pile up', async t => {
+  const { state, cookies } = open()
+  const jar = new Map<string, string>()
+  const header = (): string => [...jar].map(pair => pair.join('=')).join('; ')
+  for (let count = 0; count < 100; count++) {
+    for (const line of cookies().keepAttempt(header(), { state: `s${count}` }, true)) {
+      const [name, value] = line.split(/[=;]/) as [string, string]
+      if (value === '') jar.delete(name)
+      else jar.set(name, value)
+    }
+  }
+  t.same(['s0', 's98', 's99', 'other'].filter(one => cookies().takeAttempt(header(), one, true)), ['s98', 's99'])
+  t.notOk(cookies().takeAttempt(`${header()}x`, 's99', true))
+  state.nowMs += 15 * 60_000
+  t.notOk(cookies().takeAttempt(header(), 's99', true))
 })

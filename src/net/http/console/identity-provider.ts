@@ -1,0 +1,124 @@
+/** The broker as a client of an OpenID Connect provider. This module is loaded only if sign-in is configured. */
+import * as oidc from 'openid-client'
+import type { BrokerConfig } from '../../../base/config/config.ts'
+import { callbackPath } from '../../../base/public-url.ts'
+import type { ProviderAccess } from '../../../security/security-files.ts'
+import { ProviderDown, providerFetch } from './provider-fetch.ts'
+
+const requestSecondsMax = 8
+const reasonLengthMax = 300
+
+export type ProviderSettings = Pick<BrokerConfig, 'oauthIssuer' | 'oauthClientId' | 'oauthScopes' | 'httpPublicUrl'>
+
+/** The random values that tie the provider's response to one attempt of one browser. */
+export interface Challenge {
+  readonly state: string
+  readonly nonce: string
+  readonly verifier: string
+}
+
+export const newChallenge = (): Challenge => ({
+  state: oidc.randomState(),
+  nonce: oidc.randomNonce(),
+  verifier: oidc.randomPKCECodeVerifier()
+})
+
+export class IdentityProvider {
+  readonly #settings: ProviderSettings
+  readonly #ca: string | undefined
+  readonly #client: oidc.Configuration
+
+  private constructor (settings: ProviderSettings, ca: string | undefined, client: oidc.Configuration) {
+    this.#settings = settings
+    this.#ca = ca
+    this.#client = client
+  }
+
+  /** Loads the provider's description of itself. {@link failureOf} explains the errors of all methods. */
+  static async discover (
+    settings: ProviderSettings,
+    { ca, secret, usesBasic }: ProviderAccess
+  ): Promise<IdentityProvider> {
+    const proof = secret === undefined
+      ? oidc.None()
+      : (usesBasic ? oidc.ClientSecretBasic : oidc.ClientSecretPost)(secret)
+    const client = await oidc.discovery(new URL(settings.oauthIssuer), settings.oauthClientId, undefined, proof, {
+      [oidc.customFetch]: async (url, sending) => await providerFetch(url, sending, ca),
+      timeout: requestSecondsMax,
+      // Without this, the library trusts TLS alone and does not verify the ID token's signature.
+      execute: [oidc.enableNonRepudiationChecks]
+    })
+    return new IdentityProvider(settings, ca, client)
+  }
+
+  get redirectUri (): string {
+    return this.#settings.httpPublicUrl + callbackPath
+  }
+
+  async authorizationUrl ({ state, nonce, verifier }: Challenge): Promise<string> {
+    return oidc.buildAuthorizationUrl(this.#client, {
+      redirect_uri: this.redirectUri,
+      scope: [...new Set(['openid', ...this.#settings.oauthScopes.match(/[^\s,]+/g) ?? []])].join(' '),
+      state,
+      nonce,
+      code_challenge: await oidc.calculatePKCECodeChallenge(verifier),
+      code_challenge_method: 'S256'
+    }).href
+  }
+
+  /**
+   * Exchanges the code in the callback's query for the user's verified claims.
+   * @param nameClaim  the claim that names the user; some providers give it only at their UserInfo endpoint
+   */
+  async redeem (
+    query: URLSearchParams,
+    { state, nonce, verifier }: Challenge,
+    nameClaim = 'sub'
+  ): Promise<oidc.IDToken> {
+    const tokens = await oidc.authorizationCodeGrant(this.#client, new URL(`${this.redirectUri}?${query}`), {
+      expectedState: state,
+      expectedNonce: nonce,
+      pkceCodeVerifier: verifier
+    })
+    const claims = tokens.claims()!
+    if (nameClaim in claims || this.#client.serverMetadata().userinfo_endpoint === undefined) return claims
+    return { ...await oidc.fetchUserInfo(this.#client, tokens.access_token, claims.sub), ...claims }
+  }
+
+  /** Redeems a code that nobody has issued. The error tells a wrong client from a wrong code (RFC 6749, 5.2). */
+  async acceptsClient (): Promise<boolean> {
+    const { state: code, verifier } = newChallenge()
+    const form = { code, code_verifier: verifier, redirect_uri: this.redirectUri }
+    return await oidc.genericGrantRequest(this.#client, 'authorization_code', form).then(
+      () => true,
+      (error: unknown) => {
+        if (error instanceof oidc.ResponseBodyError) {
+          return error.error === 'invalid_grant' || (error.status !== 401 && !error.error.endsWith('_client'))
+        }
+        if (causesOf(error).some(cause => cause instanceof Response && cause.status === 401)) return false
+        throw error
+      }
+    )
+  }
+
+  /** A provider must not redirect to an unknown address (RFC 6749, 4.1.2.1), and most respond with 400. */
+  async acceptsRedirect (): Promise<boolean> {
+    const url = `${await this.authorizationUrl(newChallenge())}&prompt=none`
+    return (await providerFetch(url, { signal: AbortSignal.timeout(requestSecondsMax * 1000) }, this.#ca)).status !==
+      400
+  }
+}
+
+/** Returns the cause of an error in words that contain no token or secret, and whether the provider is down. */
+export function failureOf (error: unknown): { readonly failure: string, readonly isTemporary: boolean } {
+  const causes = causesOf(error)
+  // The messages of JSON's parser quote the response.
+  const inner = causes.findLast(cause => cause instanceof Error && !(cause instanceof SyntaxError)) as Error
+  const response = causes.find(cause => cause instanceof Response)
+  const failure = error instanceof oidc.ResponseBodyError || error instanceof oidc.AuthorizationResponseError
+    ? `the provider responded with ${[error.error, error.error_description ?? []].flat().join(': ')}`
+    : inner.message + (response === undefined ? '' : ` (status ${response.status})`)
+  return { failure: failure.slice(0, reasonLengthMax), isTemporary: inner instanceof ProviderDown }
+}
+
+const causesOf = (error: unknown): unknown[] => error instanceof Error ? [error, ...causesOf(error.cause)] : [error]

@@ -1,0 +1,146 @@
+/**
+ * Signs a browser in through the identity provider, with OpenID Connect's code flow. No broker stores an attempt: it
+ * travels in a signed cookie.
+ *
+ * | what may happen | what handles it |
+ * |---|---|
+ * | the browser returns to another thread or broker | all of them verify the cookie with the cluster secret |
+ * | two tabs sign in at once | each attempt has a cookie of its own, named after its state |
+ * | a stranger makes the browser open the stranger's callback | the browser has no cookie for that state |
+ * | a stolen code is put into another attempt | that attempt has another PKCE verifier and nonce |
+ * | a callback is repeated | its cookie is deleted, and the provider redeems a code once |
+ * | a link names another site to return to | only paths of the console are taken, and joined to the public URL |
+ * | the browser withholds the strict cookie after the redirect | the page is public, and its own requests have it |
+ */
+import { signInPath } from '../../../base/public-url.ts'
+import { originOf } from '../../../security/caller.ts'
+import type { SecurityFiles } from '../../../security/security-files.ts'
+import type { Logins } from '../../login/logins.ts'
+import type { HttpExchange } from '../connection-stream.ts'
+import { schemesOf } from '../http-guard.ts'
+import type { Problem } from '../problem.ts'
+import type { Cookies } from './cookies.ts'
+import {
+  type Challenge,
+  failureOf,
+  IdentityProvider,
+  newChallenge,
+  type ProviderSettings
+} from './identity-provider.ts'
+import { ProviderDown } from './provider-fetch.ts'
+
+/** Enough for the four requests to the provider that a callback can take. */
+const requestMsMax = 40_000
+/** A discovery is reused for this long, so that strangers cannot flood the provider with them. */
+const discoveryMs = 1000
+const openMax = 64
+/** The address to return to is part of a cookie, and nginx takes 4 KiB of response headers by default. */
+const nextLengthMax = 1500
+
+export interface SignInParts {
+  readonly settings: ProviderSettings
+  readonly files: SecurityFiles
+  readonly logins: Logins
+  readonly cookies: Cookies
+}
+
+interface Attempt extends Challenge {
+  /** The screen to return to, from `/ui` on. */
+  readonly next: string
+}
+
+interface Redirect {
+  readonly location: string
+  readonly cookies: readonly string[]
+}
+
+/** The page has a text for each. A text in the address would let any link put words on the login page. */
+type Outcome = 'expired' | 'denied' | 'rejected' | 'unavailable'
+
+export class SignIn {
+  readonly #parts: SignInParts
+  readonly #isSecure: boolean
+  #provider: Promise<IdentityProvider> | undefined
+  #openCount = 0
+
+  constructor (parts: SignInParts) {
+    this.#parts = parts
+    this.#isSecure = parts.settings.httpPublicUrl.startsWith('https:')
+  }
+
+  /** Serves the start of a sign-in, and the provider's callback. */
+  async serve (exchange: HttpExchange): Promise<Problem | undefined> {
+    const { request, response, stream, path } = exchange
+    const { listener, connection } = stream.client
+    if (!schemesOf(listener, connection.channel).includes('bearer')) {
+      return { status: 403, detail: `sign-in needs oauthbearer in the auth of the listener ${listener.name}` }
+    }
+    if (this.#openCount >= openMax) return { status: 429, detail: 'too many sign-ins are in progress; reload the page' }
+    stream.limit(requestMsMax)
+    const query = new URLSearchParams(request.url!.slice(path.length))
+    this.#openCount++
+    const step = path === signInPath ? this.#begin(exchange, query) : this.#finish(exchange, query)
+    const { location, cookies } = await step.finally(() => this.#openCount--)
+    response.writeHead(303, { location, 'set-cookie': [...cookies], 'cache-control': 'no-store', 'content-length': 0 })
+      .end()
+    return undefined
+  }
+
+  async #begin (exchange: HttpExchange, query: URLSearchParams): Promise<Redirect> {
+    const attempt: Attempt = { ...newChallenge(), next: screenOf(query.get('next') ?? '') }
+    try {
+      const location = await (await this.#discover()).authorizationUrl(attempt)
+      const { cookie } = exchange.request.headers
+      return { location, cookies: this.#parts.cookies.keepAttempt(cookie, attempt, this.#isSecure) }
+    } catch (error) {
+      await this.#decide(exchange, { ...failureOf(error), isTemporary: true })
+      return this.#back(attempt.next, [], 'unavailable')
+    }
+  }
+
+  async #finish (exchange: HttpExchange, query: URLSearchParams): Promise<Redirect> {
+    const { cookies } = this.#parts
+    const kept = cookies.takeAttempt<Attempt>(exchange.request.headers.cookie, query.get('state') ?? '', this.#isSecure)
+    if (kept === undefined) {
+      await this.#decide(exchange, { failure: 'the state belongs to no recent sign-in of this browser' })
+      return this.#back('/ui', [], 'expired')
+    }
+    const { attempt, removal } = kept
+    const { tokenName } = exchange.stream.client.listener
+    const found = await this.#discover()
+      .then(async provider => ({ claims: await provider.redeem(query, attempt, tokenName) }))
+      .catch(failureOf)
+    const result = await this.#decide(exchange, found)
+    if (result.kind !== 'accepted') {
+      return this.#back(attempt.next, [removal], query.get('error') === 'access_denied' ? 'denied' : result.kind)
+    }
+    // The ID token has proven who the user is. Its short life does not limit the login.
+    return this.#back(attempt.next, [removal, cookies.issue({ ...result, expiresAtMs: Infinity }, this.#isSecure)])
+  }
+
+  async #decide ({ stream }: HttpExchange, found: Parameters<Logins['bySignIn']>[1]): ReturnType<Logins['bySignIn']> {
+    const { connection, listener } = stream.client
+    return await this.#parts.logins.bySignIn(originOf(connection, listener.name), found)
+  }
+
+  #back (next: string, cookies: readonly string[], outcome?: Outcome): Redirect {
+    const fragment = outcome === undefined ? '' : `#sign-in-${outcome}`
+    return { location: this.#parts.settings.httpPublicUrl + next + fragment, cookies }
+  }
+
+  /** Each sign-in asks anew, so no browser is sent to a provider that is down, and rotated keys work at once. */
+  async #discover (): Promise<IdentityProvider> {
+    const { settings, files: { current: { providerAccess } } } = this.#parts
+    if (providerAccess === undefined) throw new ProviderDown('the provider has not accepted this broker as its client')
+    return await (this.#provider ??= IdentityProvider.discover(settings, providerAccess).finally(() => {
+      setTimeout(() => (this.#provider = undefined), discoveryMs).unref()
+    }))
+  }
+}
+
+/** Returns the path and query of a screen of the console, or those of the overview. */
+function screenOf (next: string): string {
+  const url = next.startsWith('/ui') ? URL.parse(next, 'http://localhost') : null
+  if (url === null || !/^\/ui(\/|$)/.test(url.pathname) || url.pathname.startsWith(signInPath)) return '/ui'
+  return [url.pathname + url.search, url.pathname].find(({ length }) => length <= nextLengthMax) ?? '/ui'
+}
