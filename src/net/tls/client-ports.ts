@@ -46,7 +46,7 @@ export class ClientPorts {
 
   constructor (parts: ClientPortParts) {
     const { files, scheduler } = this.#parts = parts
-    this.#certified = new CertifiedSockets(scheduler, () => this.#trust ??= new ClientTrust(files.current.tls!))
+    this.#certified = new CertifiedSockets(scheduler, () => (this.#trust ??= new ClientTrust(files.current.tls!)))
     files.onChange(({ tls: current }, { tls: previous }) => {
       if (current === previous) return
       this.#servers.clear()
