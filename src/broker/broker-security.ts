@@ -1,4 +1,5 @@
 /** Gives the security APIs, the leader of the job queue and the schedules their view of this broker. */
+import { listenersOf } from '../base/config/listeners.ts'
 import type { TubeRights } from '../actors/jobs/job-access.ts'
 import type { OwnerRights } from '../actors/pending/schedules/parts.ts'
 import { Operation, resourceText, ResourceType, tubeResource } from '../base/domain/acl.ts'
@@ -19,6 +20,8 @@ export function brokerSecurity (
     mode: config.securityMode,
     networkActors: Array.from({ length: threads }, (_, thread) => networkId(thread)),
     files,
+    listeners: listenersOf(config),
+    hasSignIn: config.oauthClientId !== '',
     auditLost: () => total(metrics.auditLost)
   }
 }

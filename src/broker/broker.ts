@@ -38,7 +38,14 @@ import { batchedSendsProblem } from './batched-sends.ts'
 import { movesProblem } from './moves-problem.ts'
 import { placeActors } from './place-actors.ts'
 import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
-import { peerCalls, shareSecurityFiles, watchSecurityFiles, watchSignIn, watchTokenKeys } from './main-security.ts'
+import {
+  peerCalls,
+  shareSecurityFiles,
+  watchLogins,
+  watchSecurityFiles,
+  watchSignIn,
+  watchTokenKeys
+} from './main-security.ts'
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import { exposureWarning } from './log-lines/exposure.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
@@ -169,11 +176,12 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const mainMetrics = new MetricRow(words, 0)
   const watchParts = { logger: log.logger, metrics: mainMetrics, signal: stopped.signal }
   const securityFiles = watchSecurityFiles(config, watchParts).then(async files => {
-    await watchTokenKeys(config, files, words, watchParts)
+    await watchTokenKeys(config, files, words, place, watchParts)
+    await watchLogins(config, files, mainMetrics)
     await watchSignIn(config, files, watchParts)
     return files
   })
-  const place = securityFiles.then(async files =>
+  const place: ReturnType<typeof findPlace> = securityFiles.then(async files =>
     await findPlace(config, {
       calls: peerCalls(config, files, mainMetrics, log.logger),
       threads,

@@ -1,5 +1,6 @@
 /** The main thread's part in TLS. It loads the modules that do the work only if the broker has a `security.dir`. */
 import type { BrokerConfig } from '../base/config/config.ts'
+import { listenersOf } from '../base/config/listeners.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { type MetricRow, metricRows, metrics } from '../base/metrics/metrics.ts'
 import type { PeerCalls } from '../discovery/peer-calls.ts'
@@ -19,18 +20,39 @@ export async function watchSecurityFiles (config: BrokerConfig, parts: WatchPart
   return (await SecurityFilesWatch.start(config, parts)).files
 }
 
-/** Keeps the token issuer's keys in `files` current, if tokens are accepted. The start does not wait for the issuer. */
+/** Keeps the number of logins that admit nobody in its metric. */
+export async function watchLogins (config: BrokerConfig, files: SecurityFiles, row: MetricRow): Promise<void> {
+  if (config.securityMode === 'off') return
+  const { checkLogins } = await import('../security/login-checks.ts')
+  const policy = { listeners: listenersOf(config), hasSignIn: config.oauthClientId !== '' }
+  const count = (): void =>
+    row.set(metrics.loginsUnavailable, checkLogins(policy, files.current).filter(({ fault }) => fault !== '').length)
+  files.onChange(count)
+  count()
+}
+
+/**
+ * Keeps the token issuer's keys in `files` current, if tokens are accepted. The start does not wait for the issuer.
+ * @param folderOpened  resolves when this broker holds its data folder
+ */
 export async function watchTokenKeys (
   config: BrokerConfig,
   files: SecurityFiles,
   words: SharedArrayBuffer,
+  folderOpened: Promise<unknown>,
   parts: WatchParts
 ): Promise<void> {
   if (config.securityMode === 'off' || config.oauthJwksUrl === '') return
   const { TokenKeysWatch } = await import('./token-keys-watch.ts')
   const rows = metricRows(words)
   const unknownKeys = (): number => rows.reduce((sum, row) => sum + row.at(metrics.unknownTokenKeys), 0)
-  new TokenKeysWatch(config, { ...parts, files, unknownKeys }).run().catch(() => {})
+  const onProblem = (jwksProblem: string | undefined): void => files.update({ jwksProblem })
+  const watch = new TokenKeysWatch(config, { ...parts, files, unknownKeys, onProblem })
+  const firstLoad = watch.loadIfDue()
+  firstLoad.then(async () => await watch.run()).catch(() => {})
+  if (config.dataDir === 'memory') return
+  const { keepTokenKeys } = await import('./saved-token-keys.ts')
+  folderOpened.then(async () => await keepTokenKeys(config, files, firstLoad, parts)).catch(() => {})
 }
 
 /** Keeps trying the console's sign-in, if it is configured. The start does not wait for the provider. */

@@ -2,6 +2,7 @@
  * The security services of one reactor thread: the audit log, rights, logins and quotas. A reactor loads this module
  * only if security is not off, so that other brokers spend no memory on it.
  */
+import { listenersOf } from '../base/config/listeners.ts'
 import { MetricRow, metrics } from '../base/metrics/metrics.ts'
 import { admit, type Admit } from '../net/beanstalk/admission.ts'
 import type { Gateway, GatewayOptions } from '../net/gateway/gateway.ts'
@@ -13,6 +14,7 @@ import { guard } from '../net/kafka/rights/rules.ts'
 import type { Guard } from '../net/kafka/routes.ts'
 import type { ThreadContext } from '../runtime/program.ts'
 import type { Audit } from '../security/audit.ts'
+import { respelled } from '../security/subject-spelling.ts'
 import { networkId, type ReactorInit } from './actor-specs.ts'
 import { openAudit } from './open-audit.ts'
 import { loginOpener } from './open-logins.ts'
@@ -35,7 +37,8 @@ export interface ReactorSecurity {
 /** @throws if the audit log cannot be created */
 export function openSecurity (context: ThreadContext<ReactorInit>, ports: ReactorPorts): ReactorSecurity {
   const { securityMode, securitySuperUsers } = context.init.config
-  const policy = { isEnforced: securityMode === 'on', superUsers: securitySuperUsers }
+  const superUsers = securitySuperUsers.map(principal => respelled(principal, listenersOf(context.init.config)))
+  const policy = { isEnforced: securityMode === 'on', superUsers }
   const { audit, close } = openAudit(context, ports)
   const openLogins = loginOpener(context, ports)
   const edges = Array.from({ length: context.threads }, (_, thread) => networkId(thread))

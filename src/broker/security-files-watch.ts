@@ -163,11 +163,11 @@ export class SecurityFilesWatch {
   #report (): void {
     const { logger, metrics: row, clock } = this.#parts
     const problems = this.#groups.flatMap(({ problem }) => problem ?? [])
-    const { faults = [], warnings = [], incompleteChains = 0 } = this.#tls?.review() ?? {}
+    const { faults = [], warnings = [], incompleteChains = 0, lockouts } = this.#tls?.review() ?? {}
     const notes = [...faults, ...warnings]
     for (const note of notes) if (!this.#notes.includes(note)) this.#warn(note)
     this.#notes = notes
-    this.files.update({ problems, tlsReview: { faults, warnings } })
+    this.files.update({ problems, tlsReview: { faults, warnings }, tlsLockouts: lockouts })
     row.set(metrics.incompleteChains, incompleteChains)
     row.set(metrics.securityFilesInvalid, problems.length)
     const [first] = this.files.current.tls?.certificates.toSorted((a, b) => a.expiresAtMs - b.expiresAtMs) ?? []

@@ -5,11 +5,11 @@ import type { Clock } from '../base/clock.ts'
 import type { ListenerConfig } from '../base/config/listeners.ts'
 import { subjectOf } from '../net/tls/subject.ts'
 import { idsOf, isSameIssuer } from '../net/tls/x509-fields.ts'
-import type { CertificateSummary, TlsFiles } from '../security/security-files.ts'
+import type { CertificateSummary, TlsFiles, TlsLockouts } from '../security/security-files.ts'
 import { advertisedAddresses } from './listener-ports.ts'
 import type { Files } from './read-security-files.ts'
 import { flawOf, type Identity, identityNames, lacksIntermediate, parseIdentity } from './tls-identity.ts'
-import { parseTrust, reviewTrust, type Trust } from './tls-trust.ts'
+import { noCurrentAuthority, parseTrust, reviewTrust, type Trust } from './tls-trust.ts'
 
 interface Served extends Identity {
   /** The issuers in the previous chain. */
@@ -92,20 +92,30 @@ export class TlsState {
   }
 
   /** Returns what needs repair and what deserves a look, each as a cause and a remedy. */
-  review (): { faults: string[], warnings: string[], incompleteChains: number } {
+  review (): { faults: string[], warnings: string[], incompleteChains: number, lockouts: TlsLockouts } {
     const nowMs = this.#clock.wallMs()
     const { faults = [], warnings = [] } = this.#acceptsCertificates ? reviewTrust(this.#trust!, nowMs) : {}
     const served = Map.groupBy(
       this.#listeners,
       ({ name }) => this.#identities.get(`${name}.`) ?? this.#identities.get('')!
     )
+    const closed: Array<TlsLockouts['listeners'][number]> = []
     for (const [identity, listeners] of served) {
       const flaw = flawOf(identity, nowMs)
-      if (flaw !== undefined) faults.push(flaw)
+      if (flaw !== undefined) {
+        faults.push(flaw)
+        closed.push(...listeners.map(({ name }) => ({ listener: name, fault: flaw })))
+      }
       identity.isIncomplete ??= lacksIntermediate(identity, this.#trust!.authorities, identity.earlier)
       warnings.push(...doubtsAbout(identity, listeners))
     }
-    return { faults, warnings, incompleteChains: [...served.keys()].filter(({ isIncomplete }) => isIncomplete).length }
+    const lockouts = { listeners: closed, certificates: faults.find(fault => fault === noCurrentAuthority) }
+    return {
+      faults,
+      warnings,
+      lockouts,
+      incompleteChains: [...served.keys()].filter(({ isIncomplete }) => isIncomplete).length
+    }
   }
 }
 

@@ -70,13 +70,16 @@ function missingLists (previous: Trust, authorities: readonly X509Certificate[],
   ).map(list => ({ ...list, isMissing: true }))
 }
 
+export const noCurrentAuthority =
+  'every CA in ca.pem has expired, is revoked or is not valid yet, so no certificate can log in'
+
 /** Returns what needs repair and what deserves a look, on a broker that accepts client certificates. */
 export function reviewTrust ({ lists, clients }: Trust, nowMs: number): { faults: string[], warnings: string[] } {
   const faults: string[] = []
   const warnings = [...clients.revoked].map(ca => `ca.pem: ${subjectOf(ca)} is revoked, so its clients are refused`)
   const current = clients.anchors.filter(ca => ca.validFromDate.getTime() <= nowMs && nowMs < ca.validToDate.getTime())
   if (current.length === 0) {
-    faults.push('every CA in ca.pem has expired, is revoked or is not valid yet, so no certificate can log in')
+    faults.push(noCurrentAuthority)
   }
   for (const ca of current.filter(ca => ca.ca && !hasList(ca, lists))) {
     warnings.push(`ca.pem: ${subjectOf(ca)} has no revocation list in crl.pem, so all its certificates are accepted`)

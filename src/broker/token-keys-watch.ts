@@ -1,7 +1,8 @@
 /**
- * Loads the token issuer's public keys on the main thread: every hour, and sooner when a token names an unknown key.
+ * Loads the token issuer's public keys on the main thread: every hour, and sooner when no key fits a token.
  * Tokens cannot cause more than one request in 30 s. After a failure, the last good keys stay in use.
  */
+import { createPublicKey, type webcrypto } from 'node:crypto'
 import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { get } from 'node:https'
@@ -12,14 +13,14 @@ import { type Clock, systemClock } from '../base/clock.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../base/metrics/metrics.ts'
-import type { SecurityFiles } from '../security/security-files.ts'
+import { keyReloadMsMin, type SecurityFiles } from '../security/security-files.ts'
 import { readText } from './read-security-files.ts'
 
 const pollMs = 500
 const reloadMs = 3_600_000
-const unknownKeyMsMin = 30_000
 const retries = { firstMs: 1000, msMax: 30_000 }
 const requestMsMax = 10_000
+const rsaBitsMin = 2048
 const keySetBytesMax = 1024 * 1024
 
 type KeySource = Pick<BrokerConfig, 'oauthJwksUrl' | 'oauthCaFile'>
@@ -29,6 +30,8 @@ export interface TokenKeysParts {
   readonly files: SecurityFiles
   /** Returns how many tokens with an unknown key all threads have seen. */
   readonly unknownKeys: () => number
+  /** Receives the cause of a failed load with its remedy, and undefined after a successful one. */
+  readonly onProblem?: (problem: string | undefined) => void
   readonly logger: Logger
   readonly metrics: MetricRow
   /** Ends the reloading. */
@@ -46,7 +49,7 @@ export class TokenKeysWatch {
 
   constructor (source: KeySource, parts: TokenKeysParts) {
     this.#source = source
-    this.#parts = { clock: systemClock, ...parts }
+    this.#parts = { clock: systemClock, onProblem: () => {}, ...parts }
   }
 
   /** Loads the keys whenever that is due. Rejects when the signal aborts. */
@@ -61,7 +64,7 @@ export class TokenKeysWatch {
   async loadIfDue (): Promise<void> {
     const { clock, files, unknownKeys, signal } = this.#parts
     const isWanted = unknownKeys() !== this.#unknownKeys
-    const pauseMs = this.#failures > 0 ? backOffMs(retries, this.#failures) : isWanted ? unknownKeyMsMin : reloadMs
+    const pauseMs = this.#failures > 0 ? backOffMs(retries, this.#failures) : isWanted ? keyReloadMsMin : reloadMs
     if (clock.monotonicMs() - this.#triedAt < pauseMs) return
     this.#triedAt = clock.monotonicMs()
     this.#unknownKeys = unknownKeys()
@@ -71,6 +74,7 @@ export class TokenKeysWatch {
       if (this.#failures > 0) this.#parts.logger.info({}, "the token issuer's keys were loaded")
       this.#failures = 0
       this.#problem = undefined
+      this.#parts.onProblem(undefined)
     } catch (error) {
       if (!signal.aborted) this.#failed(error as NodeJS.ErrnoException)
     }
@@ -79,16 +83,15 @@ export class TokenKeysWatch {
   #failed ({ message, code }: NodeJS.ErrnoException): void {
     const { files, logger, metrics: row } = this.#parts
     // The error of a host with several addresses has no message.
-    const reason = message === '' ? code : message
+    const reason = code === 'ABORT_ERR' ? `no response within ${requestMsMax / 1000} s` : message || code
     this.#failures++
     row.add(metrics.tokenKeyFailures)
     if (reason === this.#problem) return
     this.#problem = reason
     const effect = files.current.jwks === undefined ? 'no token is accepted' : 'the previous keys stay in use'
-    logger.error(
-      { reason },
-      `the token issuer's keys cannot be loaded, so ${effect}; check security.oauth.jwks_url and security.oauth.ca_file`
-    )
+    const remedy = 'check security.oauth.jwks_url and security.oauth.ca_file'
+    logger.error({ reason }, `the token issuer's keys cannot be loaded, so ${effect}; ${remedy}`)
+    this.#parts.onProblem(`the token issuer's keys cannot be loaded (${reason}); ${remedy}`)
   }
 }
 
@@ -98,7 +101,14 @@ async function download ({ oauthJwksUrl: url, oauthCaFile: caFile }: KeySource, 
   if (caFile !== '' && !ca) throw new Error(`${caFile} is missing or empty`)
   const signal = AbortSignal.any([stop, AbortSignal.timeout(requestMsMax)])
   const headers = { accept: 'application/jwk-set+json, application/json', 'user-agent': 'ringmq' }
-  const request = get(url, { ca, signal, headers, agent: false, rejectUnauthorized: true })
+  const request = get(url, {
+    ca,
+    allowPartialTrustChain: true,
+    signal,
+    headers,
+    agent: false,
+    rejectUnauthorized: true
+  })
   // An error during the body also ends the response, where it is handled.
   request.on('error', () => {})
   try {
@@ -132,5 +142,17 @@ function keySetOf (body: string): string {
     throw new Error('the response is not a JSON Web Key Set')
   }
   if (keys.length === 0) throw new Error('the key set is empty')
+  if (!keys.some(canVerify)) throw new Error('the key set has no public key that can verify a signature')
   return JSON.stringify({ keys })
+}
+
+function canVerify (key: webcrypto.JsonWebKey): boolean {
+  try {
+    const { modulusLength = Infinity } = createPublicKey({ key, format: 'jwk' }).asymmetricKeyDetails ?? {}
+    const isForSignatures = (key.use ?? 'sig') === 'sig' && key.key_ops?.includes('verify') !== false &&
+      /^(?:[RPE]S\d|Ed|P-|RSA$)/.test(key.alg ?? key.crv ?? key.kty!)
+    return isForSignatures && key.d === undefined && modulusLength >= rsaBitsMin
+  } catch {
+    return false
+  }
 }

@@ -64,6 +64,7 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   sample.set('missedTicks', gauge(metrics.scheduleMissedTicks))
   sample.set('inDoubt', gauge(metrics.halfMessagesInDoubt))
   sample.set('hanging', gauge(metrics.transactionsHanging))
+  sample.set('loginsUnavailable', gauge(metrics.loginsUnavailable))
   sample.set('incompleteChains', gauge(metrics.incompleteChains))
   sample.set('invalidFiles', gauge(metrics.securityFilesInvalid))
   sample.set('failedLogins', 60 * growth(metrics.logins)[loginOutcomes.indexOf('rejected')]! / seconds)

@@ -25,7 +25,11 @@ export async function post (
     const secret = entry.secret_file === undefined ? entry.secret : await readSecret(entry.secret_file)
     const { request } = url.protocol === 'https:' ? await import('node:https') : await import('node:http')
     const headers = { 'content-type': 'application/json', 'user-agent': 'ringmq', ...signed(body, secret, wallMs) }
-    const sent = request(url, { method: 'POST', headers, agent: false, signal: AbortSignal.any([stop, timeout]) })
+    const trust = entry.ca_file === undefined
+      ? {}
+      : { ca: await readSecret(entry.ca_file), allowPartialTrustChain: true }
+    const signal = AbortSignal.any([stop, timeout])
+    const sent = request(url, { method: 'POST', headers, agent: false, signal, ...trust })
     // The connection may still fail after the response has begun.
     sent.on('error', () => {}).end(body)
     const [{ statusCode = 0 }] = await once(sent, 'response').finally(() => sent.destroy()) as [IncomingMessage]

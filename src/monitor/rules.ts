@@ -275,6 +275,15 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       check: above('invalidFiles', 0),
       summary: broker => `Broker ${broker} cannot load a changed security file`
     },
+    LoginUnavailable: {
+      ...own,
+      severity: 'critical',
+      condition: 'A configured way to log in admits nobody',
+      remedy: '"ringmq security status" and the log of the broker name the cause.',
+      promql: 'ringmq_logins_unavailable > 0',
+      check: above('loginsUnavailable', 0),
+      summary: (broker, count) => `Broker ${broker} admits nobody by ${counted(count, 'configured login')}`
+    },
     FailedLogins: {
       ...own,
       severity: 'warning',

@@ -20,6 +20,7 @@ type RuleInput =
   'hanging' |
   'certificateLeft' |
   'incompleteChains' |
+  'loginsUnavailable' |
   'invalidFiles' |
   'failedLogins'
 

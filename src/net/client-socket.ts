@@ -45,6 +45,8 @@ export interface ReadInto {
 export interface PeerCertificate {
   /** The subject in the form of RFC 2253, such as `CN=alice,O=Example`. It may be empty. */
   readonly subject: string
+  /** The subject as Kafka spells it, if that differs. */
+  readonly kafkaSubject?: string
   /** Undefined unless the subject has exactly one common name. */
   readonly commonName: string | undefined
 }

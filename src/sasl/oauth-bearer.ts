@@ -4,6 +4,9 @@ import { bytesOf, plainHeader, readHeader, textOf } from './message-text.ts'
 
 const separator = '\x01'
 
+/** The challenge for a rejected token. It is the same for every cause, which only the audit log learns. */
+export const bearerRejection = bytesOf('{"status":"invalid_token"}')
+
 /** A client's response to a challenge, by which a server such as Kafka reports a rejected token. */
 export const bearerAcknowledgement = Uint8Array.of(1)
 

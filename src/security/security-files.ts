@@ -49,6 +49,17 @@ export interface ProviderAccess {
   readonly usesBasic: boolean
 }
 
+/** The faults of the TLS files that keep every client out. */
+export interface TlsLockouts {
+  /** The listeners whose own certificate no client accepts. */
+  readonly listeners: ReadonlyArray<{ readonly listener: string, readonly fault: string }>
+  /** Why no client certificate is accepted. */
+  readonly certificates: string | undefined
+}
+
+/** Tokens cause at most one request for the issuer's keys in this time. */
+export const keyReloadMsMin = 30_000
+
 /** Plain data, because it is sent to threads. It contains secrets and must never be logged. */
 export interface FileContents {
   readonly tls?: TlsFiles | undefined
@@ -63,8 +74,11 @@ export interface FileContents {
   readonly problems?: readonly string[] | undefined
   /** What needs repair, and what deserves a look, in the TLS files that are in use. */
   readonly tlsReview?: { readonly faults: readonly string[], readonly warnings: readonly string[] } | undefined
+  readonly tlsLockouts?: TlsLockouts | undefined
   /** The identity provider's JSON Web Key Set, as JSON text. */
   readonly jwks?: string | undefined
+  /** Why the last request for `jwks` failed, with the remedy. */
+  readonly jwksProblem?: string | undefined
   /** The wall-clock time at which the request for `jwks` began. */
   readonly jwksLoadedAtMs?: number | undefined
 }

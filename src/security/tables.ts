@@ -29,6 +29,7 @@ export interface User {
    * from it whether the user's connections may stay open.
    */
   readonly epoch: number
+  /** In the order in which they were set, which snapshots keep. */
   readonly credentials: { readonly [Mechanism in ScramMechanism]?: ScramVerifier }
 }
 

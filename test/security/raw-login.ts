@@ -2,7 +2,7 @@
 import type { ResponseToRead } from '../../src/protocol/api.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import type { SaslMechanism } from '../../src/sasl/mechanisms.ts'
-import { writeBearer } from '../../src/sasl/oauth-bearer.ts'
+import { bearerAcknowledgement, writeBearer } from '../../src/sasl/oauth-bearer.ts'
 import { writePlain } from '../../src/sasl/plain.ts'
 import { ScramClient, ScramPassword } from '../../src/sasl/scram-client.ts'
 import type { RawClient } from '../broker/raw-client.ts'
@@ -21,7 +21,10 @@ export async function logIn (
   const { errorCode } = await client.call(apis.saslHandshake, 1, { mechanism })
   if (errorCode !== 0) return { errorCode, errorMessage: null, authBytes: new Uint8Array(0), sessionLifetimeMs: 0 }
   if (mechanism === 'PLAIN') return await send(writePlain({ user, password: secret }))
-  if (mechanism === 'OAUTHBEARER') return await send(writeBearer(secret))
+  if (mechanism === 'OAUTHBEARER') {
+    const response = await send(writeBearer(secret))
+    return response.authBytes.length === 0 ? response : await send(bearerAcknowledgement)
+  }
   const scram = new ScramClient(user, new ScramPassword(mechanism, secret))
   const response = await send(await scram.final((await send(scram.first())).authBytes))
   if (response.errorCode === 0) scram.verify(response.authBytes)

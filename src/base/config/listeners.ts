@@ -22,6 +22,7 @@ import {
   text,
   type Values
 } from './setting.ts'
+import { subjectRules } from './subject-rules.ts'
 
 export type SecurityMode = 'off' | 'migrate' | 'on'
 
@@ -49,6 +50,8 @@ export interface ListenerEntry {
   readonly principal?: string
   /** `cn`: a client certificate's common name is a local user name. Default: `subject`. */
   readonly certificate_name?: 'subject' | 'cn'
+  /** Maps certificate subjects to user names. Default: `security.principal_mapping_rules`. */
+  readonly principal_mapping_rules?: string
   /** The claim of a token that is a local user name. Default: none, so the principal is `User:oauth:SUBJECT`. */
   readonly token_name?: string
   /**
@@ -86,6 +89,8 @@ export interface ListenerConfig {
   /** Whether the broker asks for a client certificate, and accepts a verified one as a login. */
   readonly certificate: boolean
   readonly certificateName: 'subject' | 'cn'
+  /** The rules for certificate subjects, if any apply. */
+  readonly mappingRules?: string
   /** The claim that is taken as a local user name, or undefined. */
   readonly tokenName: string | undefined
   /** Which clients get the console. `logged-in` occurs under `migrate`, where others are admitted to Kafka. */
@@ -107,6 +112,7 @@ export interface ListenerSettings {
   readonly raftAddr: string
   readonly securityMode: SecurityMode
   readonly securityDir: string
+  readonly securityMappingRules: string
   readonly oauthIssuer: string
   readonly httpConsole: 'auto' | 'on' | 'off'
 }
@@ -126,6 +132,7 @@ const fields = {
   ),
   principal: setting('principal', '', orEmpty(principal), ''),
   certificate_name: setting('certificate_name', 'subject', oneOf('subject', 'cn'), ''),
+  principal_mapping_rules: setting('principal_mapping_rules', '', text('rules, or empty'), ''),
   token_name: setting('token_name', '', text('the name of a claim, or empty'), ''),
   http: setting('http', '', oneOf('', 'all', 'monitoring'), ''),
   proxies: setting('proxies', '', listOf(network), '')
@@ -142,6 +149,7 @@ export function listenersOf (settings: ListenerSettings): ListenerConfig[] {
   const read = (entry: ListenerEntry, index = 0): Fields => readEntry(entry, index, problems)
   const entries = settings.listeners.map(read)
   if (problems.length === 0) problems.push(...entries.flatMap(entry => contradictions(entry, entries, settings)))
+  problems.push(...rulesProblems('security.principal_mapping_rules', settings.securityMappingRules))
   if (problems.length > 0) throw new ConfigError(problems)
   const first = entries.find(({ name }) => name === defaultListenerName) ?? read({ name: defaultListenerName })
   const nowhere = { host: '', port: 0 }
@@ -217,14 +225,28 @@ function contradictions (entry: Fields, entries: readonly Fields[], settings: Li
       byCertificate && tls === 'off' && settings.securityMode !== 'off',
       'client certificates need TLS; remove tls: off, or give the listener a fixed principal'
     ],
+    [
+      entry.certificate_name === 'cn' && entry.principal_mapping_rules !== '',
+      'certificate_name and principal_mapping_rules both name the user; remove one'
+    ],
     [auth.includes('oauthbearer') && settings.oauthIssuer === '', 'OAUTHBEARER needs the settings security.oauth.*']
   ]
   return rules.filter(([isBroken]) => isBroken).map(([, remedy]) => `listener ${name}: ${remedy}`)
+    .concat(rulesProblems(`listener ${name}: principal_mapping_rules`, entry.principal_mapping_rules))
+}
+
+function rulesProblems (place: string, rules: string): string[] {
+  try {
+    if (rules !== '') subjectRules(rules)
+    return []
+  } catch (error) {
+    return [`${place}: ${(error as Error).message}`]
+  }
 }
 
 function policyOf (
   entry: Fields,
-  { securityMode: mode, securityDir, oauthIssuer, bindAddr, httpConsole }: ListenerSettings
+  { securityMode: mode, securityDir, securityMappingRules, oauthIssuer, bindAddr, httpConsole }: ListenerSettings
 ): Omit<ListenerConfig, 'bind' | 'advertised' | 'threadPort'> {
   const { name, protocol, auth, proxies } = entry
   const demand = mode === 'on' ? 'required' : 'expected'
@@ -235,6 +257,7 @@ function policyOf (
     ? scramMechanisms
     : saslMechanisms.filter(mechanism => mechanism !== 'OAUTHBEARER' || oauthIssuer !== '')
   const chosen = saslMechanisms.filter(mechanism => auth.some(way => way.toUpperCase() === mechanism))
+  const mappingRules = entry.principal_mapping_rules || securityMappingRules
   return {
     name,
     protocol,
@@ -244,6 +267,7 @@ function policyOf (
     mechanisms: login === 'none' || protocol === 'jobs' ? [] : auth.length === 0 ? usual : chosen,
     certificate: login !== 'none' && (protocol === 'jobs' || auth.includes('certificate')),
     certificateName: entry.certificate_name,
+    ...mappingRules === '' || entry.certificate_name === 'cn' ? {} : { mappingRules },
     tokenName: entry.token_name === '' ? undefined : entry.token_name,
     http: httpOf(entry, login, parseBindAddress(entry.bind)?.host ?? bindAddr, httpConsole),
     proxies

@@ -14,6 +14,8 @@ export interface WebhookEntry {
   /** The key of the requests' HMAC signature. */
   readonly secret?: string
   readonly secret_file?: string
+  /** CA certificates (PEM) for an `https://` address. Default: those that Node.js trusts. */
+  readonly ca_file?: string
 }
 
 const countMax = 1_000_000_000
@@ -37,7 +39,7 @@ export const monitorSettings = {
     '',
     entries<WebhookEntry>(16, parseText),
     'Receivers of alerts, each with `name`, `url` or `url_file`, `format` (`alertmanager`, `slack` or `heartbeat`), ' +
-      'and optionally `secret` or `secret_file`',
+      'and optionally `ca_file`, and `secret` or `secret_file`',
     { isSecret: true }
   ),
   alertsRepeatMs: setting('alerts.repeat', '1h', duration(1), 'Time after which a firing alert is sent again'),
@@ -117,7 +119,7 @@ export const monitorSettings = {
 
 export type MonitorConfig = Values<typeof monitorSettings>
 
-const webhookKeys = ['name', 'format', 'url', 'url_file', 'secret', 'secret_file']
+const webhookKeys = ['name', 'format', 'url', 'url_file', 'secret', 'secret_file', 'ca_file']
 
 /** Returns a line for each invalid value. The lines quote no value of a webhook, because its address may be secret. */
 export function monitorProblems ({ monitorIntervalMs, alertsDisabled, alertsWebhooks }: MonitorConfig): string[] {

@@ -42,6 +42,12 @@ export const securitySettings = {
     listOf(principal, ';'),
     'Principals besides `User:admin` that bypass ACLs'
   ),
+  securityMappingRules: setting(
+    'security.principal_mapping_rules',
+    '',
+    text('rules, or empty'),
+    "Rules that map certificate subjects to user names, as in Kafka's `ssl.principal.mapping.rules`"
+  ),
   securityLinks: setting(
     'security.links',
     'tls',

@@ -22,6 +22,7 @@ export const ruleNames = [
   'IncompleteChain',
   'CertificateExpires',
   'SecurityReloadFailed',
+  'LoginUnavailable',
   'FailedLogins'
 ] as const
 export type RuleName = (typeof ruleNames)[number]

@@ -167,6 +167,7 @@ export const metrics = {
   connectionsRefused: counter('connections_refused_total', 'Connections closed at once because there were too many'),
   tlsHandshakes: counter('tls_handshakes_total', 'TLS connections accepted from clients and brokers'),
   tlsRejections: counter('tls_rejections_total', 'Connections closed because of plaintext or a failed TLS handshake'),
+  loginsUnavailable: gauge('logins_unavailable', 'Ways to log in that admit nobody, counted for each listener'),
   incompleteChains: gauge('certificate_chains_incomplete', 'Served certificates that seem to lack an intermediate'),
   certificateExpiry: gauge('certificate_expiry_seconds', 'Unix time of the first expiry in security.dir, or 0'),
   adminOnly: gauge('admin_only', '1 while the broker admits only admin, because it has not reached the controller'),

@@ -7,7 +7,7 @@ import type * as Re2 from 're2js'
 import { loadPackage } from '../load-package.ts'
 
 /** This bounds the time to compile, in which counted repeats can multiply the size of a pattern by up to 1,000. */
-const lengthMax = 200
+const clientLengthMax = 200
 const instructionsMax = 1000
 const stepsPerSlice = 200_000
 
@@ -19,7 +19,7 @@ export class Pattern {
   }
 
   /** Returns undefined if the pattern is invalid or too large. */
-  static compile (source: string): Pattern | undefined {
+  static compile (source: string, lengthMax = clientLengthMax): Pattern | undefined {
     if (source.length > lengthMax) return undefined
     const { RE2JS, RE2JSException } = loadPackage<typeof Re2>('re2js')
     try {
@@ -29,6 +29,28 @@ export class Pattern {
       if (error instanceof RE2JSException) return undefined
       throw error
     }
+  }
+
+  get groupCount (): number {
+    return this.#compiled.groupCount()
+  }
+
+  get namedGroups (): Readonly<Record<string, number>> {
+    return this.#compiled.namedGroups()
+  }
+
+  /**
+   * Returns undefined unless the whole text matches. Otherwise it replaces every match, as Java's `replaceAll` does.
+   * @param parts  the replacement, as texts and numbers of groups
+   */
+  rewrite (text: string, parts: ReadonlyArray<string | number>): string | undefined {
+    if (!this.#compiled.matcher(text).matches()) return undefined
+    let [result, end] = ['', 0]
+    for (const matcher = this.#compiled.matcher(text); matcher.find(); end = matcher.end()) {
+      result += text.slice(end, matcher.start())
+      for (const part of parts) result += typeof part === 'string' ? part : matcher.group(part) ?? ''
+    }
+    return result + text.slice(end)
   }
 
   /** Returns the items whose whole text matches. It yields between two items after each slice of work. */

@@ -71,6 +71,10 @@ export class SecurityCache {
     return this.#tables.users.get(user)?.credentials[mechanism]
   }
 
+  newestMechanism (user: string): ScramMechanism | undefined {
+    return Object.keys(this.#tables.users.get(user)?.credentials ?? {}).at(-1) as ScramMechanism | undefined
+  }
+
   epochOf (user: string): number | undefined {
     return this.#tables.users.get(user)?.epoch
   }

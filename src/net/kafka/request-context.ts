@@ -8,6 +8,7 @@ import type { DescribedSetting } from '../../base/config/setting-value.ts'
 import type { TopicMetrics } from '../../base/metrics/topic-metrics.ts'
 import type { ResponseOf } from '../../protocol/api.ts'
 import type { describeBroker } from '../../protocol/apis/describe-broker.ts'
+import type { LoginPolicy } from '../../security/login-checks.ts'
 import type { SecurityFiles } from '../../security/security-files.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
@@ -24,7 +25,7 @@ export interface BrokerIdentity {
 }
 
 /** What the security status reports about the whole broker. */
-export interface BrokerSecurity {
+export interface BrokerSecurity extends LoginPolicy {
   readonly mode: SecurityMode
   /** The network actors of all threads. */
   readonly networkActors: readonly ActorId[]

@@ -4,15 +4,17 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import type { ListenerConfig } from '../../base/config/listeners.ts'
+import { subjectRules } from '../../base/config/subject-rules.ts'
 import { loginOutcomes, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { isScram, SaslError, type SaslMechanism, type ScramMechanism, scramMechanisms } from '../../sasl/mechanisms.ts'
-import { readBearer } from '../../sasl/oauth-bearer.ts'
+import { bearerRejection, readBearer } from '../../sasl/oauth-bearer.ts'
 import { type PlainCredentials, readPlain } from '../../sasl/plain.ts'
 import { ScramServer } from '../../sasl/scram-server.ts'
 import type { Audit } from '../../security/audit.ts'
 import {
   adminPrincipal,
   adminUser,
+  anonymousPrincipal,
   type Caller,
   callerOf,
   type LoginMechanism,
@@ -21,7 +23,7 @@ import {
   principalOf,
   userNameProblem
 } from '../../security/caller.ts'
-import type { SecurityFiles } from '../../security/security-files.ts'
+import { keyReloadMsMin, type SecurityFiles } from '../../security/security-files.ts'
 import type { PeerCertificate } from '../client-socket.ts'
 import type { Connection } from '../connection.ts'
 import { CheckQueue, type CheckQueueParts } from './check-queue.ts'
@@ -33,6 +35,8 @@ import type { Verdict } from './verdict.ts'
 const failureMs = 100
 /** A stranger chooses the name that a failed login leaves in the audit log. */
 const auditedLengthMax = 300
+const keyWaitMsMax = 3000
+const keyPollMs = 100
 const noBytes = new Uint8Array(0)
 
 /**
@@ -173,7 +177,13 @@ export class Logins {
     const attempt: Attempt = { ...options, origin, mechanism }
     if (isScram(mechanism)) return async first => await this.#challenge(attempt, mechanism, first)
     const check = mechanism === 'PLAIN' ? this.#checkPlain : this.#checkBearer
-    return async message => withMessage(await this.#decide(attempt, async () => await check(origin, message)), noBytes)
+    return async message => {
+      const result = await this.#decide(attempt, async () => await check(origin, message))
+      // RFC 7628 reports a rejected token in a challenge. The login fails whatever the client responds.
+      return mechanism === 'OAUTHBEARER' && result.kind === 'rejected'
+        ? { kind: 'challenge', message: bearerRejection, next: async () => result }
+        : withMessage(result, noBytes)
+    }
   }
 
   /**
@@ -271,7 +281,15 @@ export class Logins {
   async #checkToken (origin: Origin, token: string): Promise<Verdict> {
     const claim = this.#options.listeners.find(({ name }) => name === origin.listener)?.tokenName
     const check = async (): Promise<Verdict> => await this.#tokens.check(token, claim)
-    return await this.#queue.run(origin.host, token.length, check) ?? overloaded
+    const { files, sleep } = this.#parts
+    const { jwks, jwksLoadedAtMs = 0 } = files.current
+    const verdict = await this.#queue.run(origin.host, token.length, check) ?? overloaded
+    if (verdict.wantsKeys !== true || this.#clock.wallMs() - jwksLoadedAtMs < keyReloadMsMin) return verdict
+    // The reload is due now. Waiting for it spares the first client after a rotation its failure.
+    const isLoading = (): boolean =>
+      files.current.jwksLoadedAtMs === jwksLoadedAtMs && files.current.jwksProblem === undefined
+    for (let waitedMs = 0; waitedMs < keyWaitMsMax && isLoading(); waitedMs += keyPollMs) await sleep(keyPollMs)
+    return files.current.jwks === jwks ? verdict : await this.#queue.run(origin.host, token.length, check) ?? overloaded
   }
 
   // ---- decisions
@@ -327,9 +345,20 @@ function verdictOnError (error: unknown): Verdict {
   throw error
 }
 
-function verdictOnCertificate ({ subject, commonName }: PeerCertificate, { certificateName }: ListenerConfig): Verdict {
+function verdictOnCertificate (names: PeerCertificate, { certificateName, mappingRules }: ListenerConfig): Verdict {
+  const { subject, kafkaSubject = subject, commonName } = names
   if (subject === '') return { principal: '', failure: 'the certificate has no subject' }
+  if (mappingRules !== undefined) return verdictByRules(kafkaSubject, mappingRules)
   if (certificateName === 'subject') return { principal: principalOf(subject) }
   if (commonName === undefined) return { principal: '', failure: 'the certificate has not exactly one common name' }
   return { principal: principalOf(commonName), failure: userNameProblem(commonName) }
+}
+
+function verdictByRules (subject: string, rules: string): Verdict {
+  const name = subjectRules(rules).nameOf(subject)
+  if (name === undefined) return { principal: principalOf(subject), failure: 'no mapping rule matches the subject' }
+  const principal = principalOf(name)
+  return [adminPrincipal, anonymousPrincipal].includes(principal) || /^\*?$|^oauth:|\p{Cc}/u.test(name)
+    ? { principal: principalOf(subject), failure: 'the mapping rules give an empty, reserved or unprintable name' }
+    : { principal }
 }

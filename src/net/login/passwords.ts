@@ -21,6 +21,8 @@ import type { SecurityFiles } from '../../security/security-files.ts'
 
 export interface StoredUsers {
   credential(user: string, mechanism: ScramMechanism): ScramVerifier | undefined
+  /** Returns the mechanism whose credential was set last. */
+  newestMechanism(user: string): ScramMechanism | undefined
 }
 
 /** A password that PBKDF2 has confirmed. */
@@ -64,10 +66,10 @@ export class Passwords {
     const digest = this.#digest(password)
     const confirmed = this.#confirmed.get(user)
     return confirmed !== undefined && isSameKey(confirmed.digest, digest) &&
-      this.isInForce(user, confirmed.mechanism, confirmed.verifier)
+      this.#isNewest(user, confirmed.mechanism, confirmed.verifier)
   }
 
-  /** Checks a password against the verifier of each mechanism, because Kafka's tools set them one by one. */
+  /** Accepts the user's newest password. A failure tries every mechanism, so that it costs the same for all users. */
   async check (credentials: PlainCredentials): Promise<boolean> {
     // When many clients of one user connect at once, all but the first find the result here.
     if (this.isConfirmed(credentials)) return true
@@ -75,7 +77,7 @@ export class Passwords {
     for (const mechanism of scramMechanisms) {
       const verifier = this.verifier(user, mechanism)
       const derived = verifierOf(mechanism, await saltPassword(mechanism, password, verifier), verifier)
-      if (!this.isInForce(user, mechanism, derived)) continue
+      if (!this.#isNewest(user, mechanism, derived)) continue
       this.#confirmed.set(user, { mechanism, verifier, digest: this.#digest(password) })
       return true
     }
@@ -85,6 +87,12 @@ export class Passwords {
   /** Frees what is remembered of a user that was changed or deleted. */
   forget (user: string): void {
     this.#confirmed.delete(user)
+  }
+
+  /** Kafka's tools change one mechanism at a time, which leaves the previous password in the other one. */
+  #isNewest (user: string, mechanism: ScramMechanism, verifier: ScramVerifier): boolean {
+    return this.isInForce(user, mechanism, verifier) &&
+      (user === adminUser || this.#users.newestMechanism(user) === mechanism)
   }
 
   #stored (user: string, mechanism: ScramMechanism): ScramVerifier | undefined {

@@ -13,6 +13,8 @@ const algorithms = ['RS', 'PS', 'ES'].flatMap(family => [256, 384, 512].map(bits
   .concat('EdDSA', 'Ed25519')
 /** How far the issuer's clock may be ahead. A token's expiry gets no such allowance. */
 const skewS = 30
+/** Bounds the signature checks that one token can cause. */
+const candidatesMax = 16
 const subjectPattern = /^\P{Cc}{1,1024}$/u
 
 export interface TokenOptions {
@@ -40,7 +42,7 @@ export class Tokens {
     if (jwks === undefined) return { principal: '', failure: "the issuer's keys are not loaded", isTemporary: true }
     try {
       if (this.#keys?.text !== jwks) this.#keys = { text: jwks, find: jose.createLocalJWKSet(JSON.parse(jwks)) }
-      const { payload } = await jose.jwtVerify(token, this.#keys.find, {
+      const { payload } = await verify(jose, token, this.#keys.find, {
         issuer,
         audience,
         algorithms,
@@ -51,7 +53,10 @@ export class Tokens {
       return this.verdictOn(payload, nameClaim)
     } catch (error) {
       if (error instanceof jose.errors.JWKSNoMatchingKey) return this.#unknownKey(jose, token, jwksLoadedAtMs)
-      return { principal: '', failure: `the token is invalid: ${problemOf(jose, error)}` }
+      // The issuer may have replaced a key and kept its id.
+      const wantsKeys = error instanceof jose.errors.JWSSignatureVerificationFailed
+      if (wantsKeys) this.#options.onUnknownKey()
+      return { principal: '', failure: `the token is invalid: ${problemOf(jose, error)}`, wantsKeys }
     }
   }
 
@@ -82,7 +87,37 @@ export class Tokens {
     const issuedAtS = typeof claims.iat === 'number' ? claims.iat : Infinity
     const isTemporary = loadedAtMs < (issuedAtS + skewS) * 1000
     if (isTemporary) this.#options.onUnknownKey()
-    return { principal: '', failure: "the token's key is not among the issuer's keys", isTemporary }
+    return {
+      principal: '',
+      failure: "the token's key is not among the issuer's keys",
+      isTemporary,
+      wantsKeys: isTemporary
+    }
+  }
+}
+
+/** Tries each key that fits, since a token need not name its key, and two keys may have the same id. */
+async function verify (
+  { jwtVerify, errors }: typeof Jose,
+  token: string,
+  find: Jose.JWTVerifyGetKey,
+  options: Jose.JWTVerifyOptions
+): Promise<Jose.JWTVerifyResult> {
+  try {
+    return await jwtVerify(token, find, options)
+  } catch (error) {
+    if (!(error instanceof errors.JWKSMultipleMatchingKeys)) throw error
+    let tried = 0
+    for await (const key of error) {
+      try {
+        return await jwtVerify(token, key, options)
+      } catch (failure) {
+        // jose throws a TypeError for a key that is too short.
+        if (!(failure instanceof errors.JWSSignatureVerificationFailed || failure instanceof TypeError)) throw failure
+      }
+      if (++tried === candidatesMax) break
+    }
+    throw new errors.JWSSignatureVerificationFailed()
   }
 }
 

@@ -7,6 +7,8 @@ export interface Verdict {
   readonly failure?: string | undefined
   /** Whether the failure lies with the broker, so that the same credentials may succeed later. */
   readonly isTemporary?: boolean
+  /** Whether the check has asked for a reload of the issuer's keys, which could change its outcome. */
+  readonly wantsKeys?: boolean
   /** The wall-clock time at which the credentials expire, if they do. */
   readonly expiresAtMs?: number
 }

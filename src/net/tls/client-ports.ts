@@ -11,7 +11,7 @@ import type { AcceptorParts, TlsPort } from './acceptor.ts'
 import { CertifiedSockets } from './certified-sockets.ts'
 import { chainLengthMax, ClientTrust } from './client-trust.ts'
 import { serverOptions } from './server-options.ts'
-import { commonNameOf, subjectOf } from './subject.ts'
+import { namesOf, subjectOf } from './subject.ts'
 
 /** A stranger chooses the names in its certificate. */
 const auditedLengthMax = 256
@@ -101,7 +101,11 @@ export class ClientPorts {
       this.#parts.metrics.add(metrics.logins, 1, loginOutcomes.indexOf('rejected'))
       return this.#refused(certificate, origin, code)
     }
-    return { isTls: true, peerCertificate: { subject: subjectOf(certificate), commonName: commonNameOf(certificate) } }
+    try {
+      return { isTls: true, peerCertificate: namesOf(certificate) }
+    } catch {
+      return this.#refused(certificate, origin, 'CERT_REJECTED') // OpenSSL also accepts a subject that is not DER
+    }
   }
 
   /** Audits a refusal, and returns its reason for the log, which merges equal lines. */

@@ -35,9 +35,13 @@ export const childrenOf = (parent: Pick<Element, 'content'> | undefined): Elemen
 
 export const hexOf = (element: Element | undefined): string | undefined => element?.content.toString('hex')
 
+/** Returns the signed fields of a certificate, without its version. */
+export const fieldsOf = ({ raw }: X509Certificate): Element[] =>
+  childrenOf(childrenOf(childrenOf({ content: raw })[0])[0]).filter(({ tag }) => tag !== tags.first)
+
 /** Returns a certificate's serial number, and the ids of its issuer and of itself. */
-export function idsOf ({ raw }: X509Certificate): { serial: string, issuer: IssuerId, subject: IssuerId } {
-  const fields = childrenOf(childrenOf(childrenOf({ content: raw })[0])[0]).filter(({ tag }) => tag !== tags.first)
+export function idsOf (certificate: X509Certificate): { serial: string, issuer: IssuerId, subject: IssuerId } {
+  const fields = fieldsOf(certificate)
   const [serial, , issuer, , subject] = fields
   const extensions = fields.find(({ tag }) => tag === tags.extensions)
   return {

@@ -6,6 +6,7 @@ import type { deleteAcls } from '../../../protocol/apis/delete-acls.ts'
 import type { describeAcls } from '../../../protocol/apis/describe-acls.ts'
 import { aclProblem, aclsMatching, filterProblem } from '../../../security/acl-filter.ts'
 import type { SecurityEdit } from '../../../security/edit.ts'
+import { spellingProblem } from '../../../security/subject-spelling.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
 import { alterSecurity, invalid, type Rejected, respondWhenCurrent, securityOff } from './ask-security.ts'
@@ -36,9 +37,10 @@ export function handleCreateAcls (
   { creations }: RequestOf<typeof createAcls>,
   context: RequestContext
 ): boolean {
+  const listeners = context.options.security?.listeners
   alterSecurity(exchange, context, {
     items: creations,
-    editOf: acl => unless(aclProblem(acl), { kind: 'create-acl', acl }),
+    editOf: acl => unless(aclProblem(acl) ?? spellingProblem(acl.principal, listeners), { kind: 'create-acl', acl }),
     response: (results): ResponseOf<typeof createAcls> => ({ results })
   })
   return true

@@ -3,6 +3,7 @@ import { ErrorCode } from '../../../base/domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { alterClientQuotas } from '../../../protocol/apis/alter-client-quotas.ts'
 import type { describeClientQuotas } from '../../../protocol/apis/describe-client-quotas.ts'
+import { principalOf } from '../../../security/caller.ts'
 import type { SecurityEdit } from '../../../security/edit.ts'
 import { canonicalAddress } from '../../../security/ip-address.ts'
 import {
@@ -14,6 +15,7 @@ import {
   type QuotaEntity,
   quotaProblem
 } from '../../../security/quota.ts'
+import { spellingProblem } from '../../../security/subject-spelling.ts'
 import { nameLengthMax } from '../../../security/tables.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
@@ -85,6 +87,8 @@ export function handleAlterClientQuotas (
     editOf: entry => {
       const entity = entityOf(entry)
       if ('errorCode' in entity) return entity
+      const misspelling = spellingProblem(principalOf(entity.user ?? ''), context.options.security?.listeners)
+      if (misspelling !== undefined && entry.ops.some(({ remove }) => !remove)) return invalid(misspelling)
       const isRepeated = seen.size === seen.add(entityKey(entity)).size
       return isRepeated ? invalid('a request can name an entity only once') : editOf(entity, entry)
     },

@@ -5,8 +5,10 @@ import type { RequestOf } from '../../../protocol/api.ts'
 import type { explainAccess } from '../../../protocol/apis/explain-access.ts'
 import { sumFindings } from '../../../security/audit-findings.ts'
 import { canonicalAddress } from '../../../security/ip-address.ts'
+import { checkLogins, reviewPrincipals } from '../../../security/login-checks.ts'
 import { secretFingerprint } from '../../../security/secret-fingerprint.ts'
 import { claimWarnings } from '../../gateway/owner-warnings.ts'
+import { spellingProblem } from '../../../security/subject-spelling.ts'
 import type { SecurityReported } from '../../gateway/security-report.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
@@ -52,6 +54,10 @@ export function handleExplainAccess (
   const principal = request.principal ?? caller.principal
   const host = request.host === null ? caller.host : canonicalAddress(request.host)
   if (host === undefined) return fail(ErrorCode.INVALID_REQUEST, 'the host must be an IP address')
+  const misspelling = principal === caller.principal
+    ? undefined
+    : spellingProblem(principal, options.security?.listeners)
+  if (misspelling !== undefined) return fail(ErrorCode.INVALID_REQUEST, misspelling)
   if (['Unknown', 'Any'].includes(nameIn(ResourceType, resourceType))) {
     return fail(ErrorCode.INVALID_REQUEST, 'the request must name one resource type')
   }
@@ -71,6 +77,25 @@ export function handleExplainAccess (
   const acls = acl === undefined ? [] : [acl]
   exchange.respond({ errorCode: ErrorCode.NONE, principal, host, isAllowed, isSuperUser, isEnforced, acls })
   return true
+}
+
+function reviewLogins ({ options: { security }, gateway: { security: cache } }: RequestContext) {
+  if (security === undefined) return {}
+  const { tlsReview, jwks, jwksProblem } = security.files.current
+  const logins = checkLogins(security, security.files.current)
+  const isWaiting = security.mode === 'on' && cache?.isCurrent === false
+  return {
+    logins,
+    faults: [
+      ...tlsReview?.faults.filter(fault => !logins.some(login => login.fault === fault)) ?? [],
+      ...isWaiting ? ['only admin can log in, because the broker has not reached the controller since its start'] : []
+    ],
+    warnings: [
+      ...tlsReview?.warnings ?? [],
+      ...jwks === undefined || jwksProblem === undefined ? [] : [`${jwksProblem}. The previous keys stay in use`],
+      ...cache === undefined ? [] : reviewPrincipals(security, cache.tables)
+    ]
+  }
 }
 
 export function handleSecurityStatus (exchange: Exchange, _request: unknown, context: RequestContext): boolean {
@@ -96,6 +121,7 @@ export function handleSecurityStatus (exchange: Exchange, _request: unknown, con
       secrets: clusterSecrets?.map(secretFingerprint),
       warnings: [...reports.flatMap(report => report.scheduleWarnings), ...claimWarnings(context.gateway)],
       ...sumFindings(reports, findingsMax),
+      ...reviewLogins(context),
       auditLost: security?.auditLost()
     }
   })
