@@ -22,6 +22,8 @@ const shownCharsMax = 500
 export interface SavedAlerts {
   readonly firing: ReadonlyArray<{ readonly alert: Alert, readonly wasSent: boolean }>
   readonly past: readonly Alert[]
+  /** The resolutions that wait for a webhook. Without them, its receiver would keep an incident open. */
+  readonly unsent?: ReadonlyArray<{ readonly webhook: string, readonly alert: Alert }> | undefined
 }
 
 export interface Moment {

@@ -47,9 +47,11 @@ const isAlert = objectOf<Alert>({
   startsAtMs: integerOf(0),
   endsAtMs: integerOf(-1)
 })
+const isUnsent = listOf(objectOf<{ webhook: string, alert: Alert }>({ webhook: isText, alert: isAlert }), entriesMax)
 const isSavedAlerts = objectOf<SavedAlerts>({
   firing: listOf(objectOf<SavedAlerts['firing'][number]>({ alert: isAlert, wasSent: isBoolean }), entriesMax),
-  past: listOf(isAlert, entriesMax)
+  past: listOf(isAlert, entriesMax),
+  unsent: (value): value is SavedAlerts['unsent'] => value === undefined || isUnsent(value)
 })
 
 export class MonitorFiles {

@@ -48,6 +48,7 @@ export class Monitor {
   #webhooks: readonly Webhook[] = []
   /** The write in flight. Sampling does not wait for it, because alerts matter most when the disk hangs. */
   #saving: Promise<void> | undefined
+  #savedResolutions = 0
   readonly #unsaved = { samples: 0, alerts: false }
 
   private constructor (options: MonitorOptions) {
@@ -65,7 +66,11 @@ export class Monitor {
     if (config.alertsWebhooks.length > 0) {
       const { Webhook } = await import('./webhook.ts')
       const stop = monitor.#stop.signal
-      monitor.#webhooks = config.alertsWebhooks.map(entry => new Webhook(entry, { ...options, stop }))
+      monitor.#webhooks = config.alertsWebhooks.map(entry => {
+        const unsent = saved?.unsent?.filter(({ webhook }) => webhook === entry.name).map(({ alert }) => alert)
+        return new Webhook(entry, { ...options, stop }, unsent)
+      })
+      monitor.#savedResolutions = saved?.unsent?.length ?? 0
     }
     return monitor
   }
@@ -161,9 +166,13 @@ export class Monitor {
   async #save (samplesMin: number): Promise<void> {
     const { files } = this.#options
     const unsaved = this.#unsaved
-    if (unsaved.alerts) {
+    const unsent = this.#webhooks.flatMap(({ status, resolutions }) =>
+      resolutions.map(alert => ({ webhook: status.name, alert }))
+    )
+    if (unsaved.alerts || unsent.length !== this.#savedResolutions) {
+      this.#savedResolutions = unsent.length
       unsaved.alerts = false
-      if (await files?.writeAlerts(this.#evaluator.saved) === false) unsaved.alerts = true
+      if (await files?.writeAlerts({ ...this.#evaluator.saved, unsent }) === false) unsaved.alerts = true
     }
     if (unsaved.samples >= samplesMin) {
       unsaved.samples = 0

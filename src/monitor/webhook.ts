@@ -45,14 +45,21 @@ export class Webhook {
   #lastSuccessMs = -1
   #error: string | undefined
 
-  constructor (entry: WebhookEntry, options: WebhookOptions) {
+  /** @param unsent  the {@link resolutions} from before a restart */
+  constructor (entry: WebhookEntry, options: WebhookOptions, unsent: readonly Alert[] = []) {
     this.#entry = entry
     this.#options = options
+    this.#queue(unsent.filter(({ endsAtMs }) => options.clock.wallMs() - endsAtMs < retryForMs))
   }
 
   get status (): WebhookStatus {
     const { name, format = 'alertmanager' } = this.#entry
     return { name, format, waiting: this.#waiting.size, lastSuccessMs: this.#lastSuccessMs, error: this.#error ?? null }
+  }
+
+  /** The resolved alerts that the receiver has not accepted yet. */
+  get resolutions (): Alert[] {
+    return Array.from(this.#waiting.values(), ({ alert }) => alert).filter(({ endsAtMs }) => endsAtMs >= 0)
   }
 
   /** Queues alerts and sends what is due. Call it after every sample, because that also drives the retries. */

@@ -54,6 +54,9 @@ t.test('the last good keys stay in use, and a failed request is retried', async 
     response => response.end('null'),
     response => response.end('{"keys":[]}'),
     response => response.end('{"keys":[null]}'),
+    ...[{ x: 'AA' }, { use: 'enc' }, { alg: 'ECDH-ES' }, { kty: 'oct' }].map(flaw => (response: ServerResponse) =>
+      response.end(JSON.stringify({ keys: [{ ...issuer.keys[0]!.jwk, ...flaw }] }))
+    ),
     response => response.end(issuer.keySet + ' '.repeat(2 ** 20)),
     response => response.write('{"keys":[', () => response.destroy()),
     response => response.destroy()

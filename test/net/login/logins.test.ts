@@ -7,6 +7,7 @@ import { SecurityCache } from '../../../src/net/gateway/security-cache.ts'
 import { type LoginResult, Logins, type SaslStep } from '../../../src/net/login/logins.ts'
 import { createSharedSlots, SharedSlots } from '../../../src/runtime/shared-slots.ts'
 import { bytesOf, textOf } from '../../../src/sasl/message-text.ts'
+import { bearerAcknowledgement, writeBearer } from '../../../src/sasl/oauth-bearer.ts'
 import { ScramClient, ScramPassword } from '../../../src/sasl/scram-client.ts'
 import { formatVerifier, makeVerifier } from '../../../src/sasl/scram-keys.ts'
 import { noAudit } from '../../../src/security/audit.ts'
@@ -36,6 +37,7 @@ class Kit {
   /** The number of costly checks so far. */
   checks = 0
   nowMs = Date.now()
+  onSleep = (): void => {}
 
   constructor ({ isEnforced = true, isCurrent = true } = {}) {
     const slots = new SharedSlots(createSharedSlots(2), 0)
@@ -51,6 +53,7 @@ class Kit {
         clock: { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs },
         sleep: async ms => {
           this.sleeps.push(ms)
+          this.onSleep()
         },
         slots: { areAllTaken: false, take: () => ++this.checks > 0 && slots.take(), release: () => slots.release() }
       }
@@ -117,7 +120,11 @@ t.test('a password is confirmed once, until the credential changes', async t => 
   t.same([await kit.plain('alice', 'first'), await kit.plain('alice', 'second')], ['rejected', 'User:alice'])
   const mechanism = 'SCRAM-SHA-512'
   kit.apply({ kind: 'credential-set', user: 'alice', mechanism, verifier: await makeVerifier(mechanism, 'third') })
-  t.equal(await kit.plain('alice', 'third'), 'User:alice', 'either credential serves')
+  t.equal(await kit.plain('alice', 'third'), 'User:alice', 'the newest credential serves')
+  t.equal(await kit.plain('alice', 'second'), 'rejected', 'and the other one no longer does')
+  t.equal(await kit.scram('alice', 'second'), 'User:alice', 'except for its own mechanism, as in Kafka')
+  kit.apply({ kind: 'credential-set', user: 'alice', mechanism: sha256, verifier: first })
+  t.same([await kit.plain('alice', 'third'), await kit.plain('alice', 'first')], ['rejected', 'User:alice'])
   t.equal(await kit.plain('admin', 'first'), 'User:admin')
   kit.files.update({ adminVerifiers: [formatVerifier(sha256, second)] })
   t.same([await kit.plain('admin', 'first'), await kit.plain('admin', 'second')], ['rejected', 'User:admin'])
@@ -186,7 +193,50 @@ t.test('a token needs the issuer, the audience, an expiry and a subject', async 
     const message = bytesOf(`n,a=${name},\x01auth=Bearer ${await issuer.token('a')}\x01\x01`)
     return outcomeOf(await kit.logins.converse(origin, 'OAUTHBEARER')(message))
   }
-  t.same([await actAs('a'), await actAs('admin')], ['User:oauth:a', 'rejected'])
+  t.same([await actAs('a'), await actAs('admin')], ['User:oauth:a', 'challenge'])
+})
+
+t.test('a rejected token gets an error challenge, after which nothing succeeds', async t => {
+  const step = await new Kit().logins.converse(origin, 'OAUTHBEARER')(writeBearer('garbage'))
+  const { message, next } = step as SaslStep & { kind: 'challenge' }
+  t.same(JSON.parse(textOf(message)), { status: 'invalid_token' })
+  for (const reply of [bearerAcknowledgement, writeBearer(await issuer.token('a'))]) {
+    t.same(await next(reply), { kind: 'rejected' })
+  }
+})
+
+t.test('a login waits for the reload of a key that was replaced under its id', async t => {
+  const kit = new Kit()
+  const key = await signingKey('known')
+  kit.nowMs += 60_000
+  kit.onSleep = () => {
+    if (kit.metrics.at(metrics.unknownTokenKeys) === 0) return
+    kit.files.update({ jwks: JSON.stringify({ keys: [key.jwk] }), jwksLoadedAtMs: kit.nowMs })
+  }
+  t.same(
+    [await kit.token(issuer.token('a', {}, key)), await kit.token(issuer.token('a'))],
+    ['User:oauth:a', 'rejected']
+  )
+  t.same(kit.sleeps, [100, 100], 'fresh keys are not waited for')
+})
+
+t.test('every key that fits is tried, in the forms that providers publish', async t => {
+  const kit = new Kit()
+  const [one, two] = [await signingKey('one', 'RS256'), await signingKey('two', 'RS256')]
+  const keys = [{ ...one.jwk, use: 'enc', alg: 'RSA-OAEP' }, { ...one.jwk, n: 'AQAB' }, one.jwk, {
+    ...two.jwk,
+    alg: undefined
+  }]
+  const claims = { iss: issuer.issuer, aud: ['account', issuer.audience], sub: 'auth0|1', exp: kit.nowMs / 1000 + 60 }
+  const logIn = async ({ privateKey } = two, more = {}): Promise<string> =>
+    await kit.token(
+      new SignJWT({ ...claims, ...more }).setProtectedHeader({ alg: 'RS256', typ: 'at+jwt' }).sign(privateKey)
+    )
+  kit.files.update({ jwks: JSON.stringify({ keys }) })
+  t.same([await logIn(one), await logIn(two)], ['User:oauth:auth0|1', 'User:oauth:auth0|1'])
+  t.equal(await logIn(two, { aud: 'other' }), 'rejected')
+  kit.files.update({ jwks: JSON.stringify({ keys: keys.slice(0, -1) }) })
+  t.same([await logIn(two), kit.metrics.at(metrics.unknownTokenKeys)], ['rejected', 1])
 })
 
 t.test("only a signature with one of the issuer's asymmetric keys counts", async t => {
@@ -234,6 +284,9 @@ t.test('a certificate gives its subject, or its common name if that is a valid l
   for (const name of ['admin', 'oauth:a', '', undefined]) {
     t.equal(identify(named(name), { certificateName: 'cn' }), 'User:ANONYMOUS')
   }
+  const rules = { mappingRules: 'RULE:CN=([^!]*),O=x/$1/L' }
+  t.equal(identify({ ...named('other'), kafkaSubject: 'CN=Alice,O=x' }, rules), 'User:alice')
+  for (const name of ['Admin', 'oauth:a', '', '*', 'no rule!']) t.equal(identify(named(name), rules), 'User:ANONYMOUS')
   t.equal(identify({ subject: '', commonName: undefined }), 'User:ANONYMOUS')
   t.equal(identify(named('alice'), { certificate: false }), 'User:ANONYMOUS')
   t.same(['10.0.0.1:5', '[::ffff:10.0.0.1]:5', '[::1]:5'].map(hostOf), ['10.0.0.1', '10.0.0.1', '::1'])
