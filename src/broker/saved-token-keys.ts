@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { BrokerConfig } from '../base/config/config.ts'
 import { readChecked, writeChecked } from '../disk/checked-file.ts'
-import { RealDisk } from 
+import { RealDisk } from '../disk/disk.ts'
 import type { SecurityFiles } from '../security/security-files.ts'
 import type { WatchParts } from './security-files-watch.ts'
 

@@ -8,7 +8,7 @@ import { backOffMs } from '../base/back-off.ts'
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { failureOf, IdentityProvider, type ProviderSettings } from '../net/http/console/identity-provider.ts'
-import type { ProviderAccess, SecurityFiles } from '../security/security-files.ts'
+import { previousInUse, type ProviderAccess, type SecurityFiles } from '../security/security-files.ts'
 import { readText } from './read-security-files.ts'
 
 const checkMs = 15_000
@@ -54,7 +54,7 @@ export class SignInWatch {
   async #try (): Promise<string | undefined> {
     const { oauthCaFile, oauthClientSecretFile, oauthClientId } = this.#settings
     const known = this.#files.current.providerAccess
-    const keeping = known === undefined ? '' : '; the previous content stays in use'
+    const keeping = known === undefined ? '' : previousInUse
     const texts = await Promise.all([read(oauthCaFile), read(oauthClientSecretFile)]).catch((error: Error) => error)
     if (texts instanceof Error) return texts.message + keeping
     const [ca, secret] = texts

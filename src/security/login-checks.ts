@@ -2,7 +2,7 @@
 import type { ListenerConfig } from '../base/config/listeners.ts'
 import { isScram } from '../sasl/mechanisms.ts'
 import { principalOf } from './caller.ts'
-import type { FileContents } from './security-files.ts'
+import { type FileContents, previousInUse } from './security-files.ts'
 import { spellingProblem } from './subject-spelling.ts'
 import type { SecurityTables } from './tables.ts'
 
@@ -23,6 +23,7 @@ export interface LoginCheck {
 
 export function checkLogins ({ listeners, hasSignIn }: LoginPolicy, files: FileContents): LoginCheck[] {
   const { jwks, jwksProblem = 'the token issuer has not sent its keys yet', signInProblem, tlsLockouts } = files
+  const ofSignIn = signInProblem?.endsWith(previousInUse) === true ? undefined : signInProblem
   return listeners.flatMap(({ name, mechanisms, certificate, tls, http }) => {
     const ofTls = tlsLockouts?.listeners.find(({ listener }) => listener === name)?.fault
     const ofAll = tls === 'required' ? ofTls : undefined
@@ -31,7 +32,7 @@ export function checkLogins ({ listeners, hasSignIn }: LoginPolicy, files: FileC
       ['password', mechanisms.some(mechanism => mechanism !== 'OAUTHBEARER'), undefined],
       ['token', hasTokens, jwks === undefined ? jwksProblem : undefined],
       ['certificate', certificate, ofTls ?? tlsLockouts?.certificates],
-      ['sign-in', hasSignIn && hasTokens && http !== 'monitoring', signInProblem]
+      ['sign-in', hasSignIn && hasTokens && http !== 'monitoring', ofSignIn]
     ]
     return ways.flatMap(([kind, isOffered, fault]) =>
       isOffered ? { listener: name, kind, fault: ofAll ?? fault ?? '' } : []

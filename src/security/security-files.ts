@@ -57,6 +57,9 @@ export interface TlsLockouts {
   readonly certificates: string | undefined
 }
 
+/** Ends a `signInProblem` in spite of which the sign-in works. */
+export const previousInUse = '; the previous content stays in use'
+
 /** Tokens cause at most one request for the issuer's keys in this time. */
 export const keyReloadMsMin = 30_000
 

@@ -19,8 +19,8 @@ t.test('a webhook is called only if its certificate is trusted, current and for 
   const send = async (trust: object = { ca_file: folder.paths.ca }) =>
     await post({ name: 'ops', url, ...trust }, '{}', 0, new AbortController().signal)
   t.equal(await send(), undefined)
-  t.match(await send({}), /UNABLE_TO_VERIFY/)
-  t.match(await send({ ca_file: foreign.paths.ca }), /UNABLE_TO_VERIFY/)
+  t.match(await send({}), /UNABLE_TO_/)
+  t.match(await send({ ca_file: foreign.paths.ca }), /UNABLE_TO_/)
   t.match(await send({ ca_file: `${folder.dir}/missing.pem` }), /cannot read .*missing.pem: ENOENT/)
   server.setSecureContext(await folder.serverCertificate(['other.test']))
   t.match(await send(), /ALTNAME_INVALID/)

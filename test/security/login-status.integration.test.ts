@@ -91,7 +91,7 @@ t.test('rules name the user of a certificate, and a misspelled subject is refuse
   await t.rejects(logIn('mailer'), { code: 'CLUSTER_AUTHORIZATION_FAILED' })
   const access = ['--operation', 'Read', '--topic', 'a']
   for (
-    const args of [['acl', 'grant', ...access], ['acl', 'why', ...access], ['quota', 'set', 'producer_byte_rate=9999']]
+    const args of [['acl', 'grant', ...access], ['acl', 'why', ...access], ['quota', 'set', '--produce-rate', '1MB']]
   ) {
     const { code, stderr } = await asAdmin(t, broker, ...args, '--user', 'CN=mailer, O=Acme')
     t.not(code, 0)

@@ -81,13 +81,14 @@ export function handleExplainAccess (
 
 function reviewLogins ({ options: { security }, gateway: { security: cache } }: RequestContext) {
   if (security === undefined) return {}
-  const { tlsReview, jwks, jwksProblem } = security.files.current
+  const { tlsReview, jwks, jwksProblem, signInProblem } = security.files.current
   const logins = checkLogins(security, security.files.current)
+  const faults = (tlsReview?.faults ?? []).concat(signInProblem ?? [])
   const isWaiting = security.mode === 'on' && cache?.isCurrent === false
   return {
     logins,
     faults: [
-      ...tlsReview?.faults.filter(fault => !logins.some(login => login.fault === fault)) ?? [],
+      ...faults.filter(fault => !logins.some(login => login.fault === fault)),
       ...isWaiting ? ['only admin can log in, because the broker has not reached the controller since its start'] : []
     ],
     warnings: [
@@ -109,6 +110,7 @@ export function handleSecurityStatus (exchange: Exchange, _request: unknown, con
       return { errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: 'a thread of the broker did not respond; retry' }
     }
     const reports = replies as readonly SecurityReported[]
+    const { logins, faults, warnings = [] } = reviewLogins(context)
     const { tls, clusterSecrets, problems } = security?.files.current ?? {}
     return {
       errorCode: ErrorCode.NONE,
@@ -119,9 +121,10 @@ export function handleSecurityStatus (exchange: Exchange, _request: unknown, con
       certificates: tls?.certificates.map(({ expiresAtMs, ...names }) => ({ ...names, expiresMs: expiresAtMs })),
       problems,
       secrets: clusterSecrets?.map(secretFingerprint),
-      warnings: [...reports.flatMap(report => report.scheduleWarnings), ...claimWarnings(context.gateway)],
+      warnings: [...warnings, ...reports.flatMap(report => report.scheduleWarnings), ...claimWarnings(context.gateway)],
       ...sumFindings(reports, findingsMax),
-      ...reviewLogins(context),
+      logins,
+      faults,
       auditLost: security?.auditLost()
     }
   })
