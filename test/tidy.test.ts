@@ -164,6 +164,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/net/tls/',
     'src/net/peers/link-security.ts',
     'src/broker/tls-identity.ts',
+    'src/broker/token-keys-watch.ts',
     'src/broker/tls-state.ts',
     'src/broker/tls-trust.ts',
     'src/sasl/scram-keys.ts',

@@ -7,6 +7,9 @@ import { sample } from '../checks.ts'
 import { type Client, until } from '../client.ts'
 import type { Login, Mechanism } from '../login.ts'
 
+/** These clients take the error challenge of RFC 7628 for a success. */
+const ignoringChallenges = /kafkajs|platformatic/
+
 const samples = ['one', 'two', 'three'].map(value => sample('k', value))
 
 /** The checks of one client with one mechanism. Those that expect an error return its text. */
@@ -45,10 +48,13 @@ export class Logins {
     const topic = await this.#addTopic('guarded')
     const { login } = await this.#addUser('mistaken', allow('Topic', topic, 'Write'))
     const wrong = login.mechanism === 'OAUTHBEARER' ? await this.#foreignToken() : { password: 'wrong' }
+    const seesOnlyClose = login.mechanism === 'OAUTHBEARER' && ignoringChallenges.test(this.#client.name)
     return await this.#fails(
       topic,
       { ...login, ...wrong },
-      /.*(credentials are invalid|invalid credentials|invalid_token|SASL Authentication failed).*/i
+      seesOnlyClose
+        ? /.*(closed connection|connection closed).*/i
+        : /.*(credentials are invalid|invalid credentials|invalid_token|SASL Authentication failed).*/i
     )
   }
 

@@ -19,6 +19,7 @@ import { lengthBytes, readRequest, readRequestHeader } from '../../../protocol/f
 import { ProtocolError } from '../../../protocol/protocol-error.ts'
 import { Reader } from '../../../protocol/reader.ts'
 import { loginRequired } from '../../../sasl/mechanisms.ts'
+import { bearerRejection } from '../../../sasl/oauth-bearer.ts'
 import { adminPrincipal, type Caller } from '../../../security/caller.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
 import type { Accepted, Conversation, Logins, SaslStep } from '../../login/logins.ts'
@@ -35,6 +36,7 @@ const lifetimeMsMax = 2 ** 31 - 1
 /** Every rejection has this text, so that it does not tell which users exist. */
 const rejectionText = 'Authentication failed: the credentials are invalid'
 const unavailableReason = 'the login cannot be checked now; the audit log has the cause'
+const failedReason = 'the login failed; the audit log has the cause'
 const noBytes = new Uint8Array(0)
 
 type Answer = Exclude<SaslStep, { kind: 'unavailable' }>
@@ -70,6 +72,8 @@ export class SaslLogin implements SessionLogin {
   #isBare = false
   /** Whether a message is being checked. Later frames wait for the result. */
   #isChecking = false
+  /** Whether the last challenge reported a rejected token. Some clients take that for a success. */
+  #isRejected = false
   /** The monotonic time from which only a new login is accepted. */
   #expiresAt = Infinity
 
@@ -106,6 +110,7 @@ export class SaslLogin implements SessionLogin {
       return this.#close('the client sent too many requests before its login')
     }
     if (key === saslHandshake.key || key === saslAuthenticate.key) return this.#handle(new Reader(bytes, start, end))
+    if (this.#isRejected) return this.#close(failedReason)
     if (this.#isLoggedIn) {
       return this.#remainingMs > 0 ? undefined : this.#close('the login has expired, and the client did not renew it')
     }
@@ -194,7 +199,8 @@ export class SaslLogin implements SessionLogin {
       if (step.kind === 'unavailable') return connection.destroy(unavailableReason)
       if (step.kind === 'accepted') this.#accept(step)
       send(step)
-      if (step.kind === 'rejected') return this.#session.end('the login failed; the audit log has the cause')
+      if (step.kind === 'rejected') return this.#session.end(failedReason)
+      this.#isRejected = step.message === bearerRejection
       this.#conversation = step.kind === 'challenge' ? step.next : undefined
       this.#isBare &&= step.kind === 'challenge'
       this.#isChecking = false
