@@ -7,8 +7,13 @@ import { sample } from '../checks.ts'
 import { type Client, until } from '../client.ts'
 import type { Login, Mechanism } from '../login.ts'
 
-/** These clients take the error challenge of RFC 7628 for a success. */
-const ignoringChallenges = /kafkajs|platformatic/
+/** The errors of the clients that do not acknowledge the error challenge of RFC 7628, and so never get the reason. */
+const tokenErrors: Readonly<Partial<Record<string, RegExp>>> = {
+  kafkajs: /.*Closed connection.*/,
+  platformatic: /.*Connection closed.*/,
+  'franz-go': /.*unexpected data in oauth response.*/,
+  aiokafka: /.*Unable to bootstrap.*/
+}
 
 const samples = ['one', 'two', 'three'].map(value => sample('k', value))
 
@@ -48,13 +53,11 @@ export class Logins {
     const topic = await this.#addTopic('guarded')
     const { login } = await this.#addUser('mistaken', allow('Topic', topic, 'Write'))
     const wrong = login.mechanism === 'OAUTHBEARER' ? await this.#foreignToken() : { password: 'wrong' }
-    const seesOnlyClose = login.mechanism === 'OAUTHBEARER' && ignoringChallenges.test(this.#client.name)
+    const ownError = login.mechanism === 'OAUTHBEARER' ? tokenErrors[this.#client.name] : undefined
     return await this.#fails(
       topic,
       { ...login, ...wrong },
-      seesOnlyClose
-        ? /.*(closed connection|connection closed).*/i
-        : /.*(credentials are invalid|invalid credentials|invalid_token|SASL Authentication failed).*/i
+      ownError ?? /.*(credentials are invalid|invalid credentials|invalid_token|SASL Authentication failed).*/i
     )
   }
 
