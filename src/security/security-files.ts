@@ -2,6 +2,7 @@
  * The certificates, keys and secrets that a broker reloads while it runs. The main thread reads and checks them, and
  * each reactor thread keeps a copy.
  */
+import { isDeepStrictEqual } from 'node:util'
 
 /** Describes a certificate or a revocation list. */
 export interface CertificateSummary {
@@ -112,7 +113,7 @@ export class SecurityFiles {
   update (parts: FileContents): void {
     const previous = this.#current
     const changed = Object.entries(parts).filter(([name, part]) =>
-      JSON.stringify(part) !== JSON.stringify(previous[name as keyof FileContents])
+      !isDeepStrictEqual(part, previous[name as keyof FileContents])
     )
     if (changed.length === 0) return
     this.#current = { ...previous, ...Object.fromEntries(changed) }

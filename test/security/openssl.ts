@@ -72,7 +72,9 @@ export class Issued {
 
   /** Returns a revocation list, which is also written to `crl.pem`. */
   list (revoked: ReadonlyArray<Pick<Issued, 'serial'>> = [], flags = '-crldays 100'): string {
-    const rows = revoked.map(({ serial }) => `R\t491231000000Z\t200101000000Z\t${serial}\tunknown\t/CN=${serial}\n`)
+    const rows = revoked.map(({ serial }) =>
+      `R\t491231000000Z\t200101000000Z,superseded\t${serial}\tunknown\t/CN=${serial}\n`
+    )
     writeFileSync(join(this.dir, 'index.txt'), rows.join(''))
     this.openssl(`ca -gencrl -config openssl.cnf -name lists -cert cert.pem -keyfile key.pem -out crl.pem ${flags}`)
     return readFileSync(join(this.dir, 'crl.pem'), 'utf8')

@@ -28,6 +28,8 @@ const authorityValidMs = 3650 * dayMs
 /** Validity begins in the past, so that a machine whose clock is behind accepts a new certificate at once. */
 const backdateMs = dayMs
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
+/** The package's default would end at about 1,200 revocations. */
+const listOptions = { berOptions: { maxNodes: 10_000_000 } }
 
 export class Authority {
   readonly identity: Identity
@@ -106,7 +108,7 @@ export class Authority {
     const nowMs = systemClock.wallMs()
     const dates = new Map([
       ...certs.map(cert => [new x509.X509Certificate(cert).serialNumber, new Date(nowMs)] as const),
-      ...previous.flatMap(der => new x509.X509Crl(new Uint8Array(der)).entries).map(
+      ...previous.flatMap(der => new x509.X509Crl(new Uint8Array(der), listOptions).entries).map(
         entry => [entry.serialNumber, entry.revocationDate] as const
       )
     ])

@@ -12,6 +12,8 @@ import { securityFolder } from '../../security/kit.ts'
 import { Issued } from '../../security/openssl.ts'
 import { runHere } from '../in-process.ts'
 
+t.setTimeout(120_000)
+
 const read = (path: string): string => readFileSync(path, 'utf8')
 
 async function setUp (t: Test) {
@@ -46,6 +48,17 @@ t.test("revoke keeps earlier revocations and other CAs' lists", async t => {
   writeFileSync(paths.crl, cut)
   t.match(await run('revoke', retired), { code: 1, stderr: /crl.pem: it must be PEM/ })
   t.equal(read(paths.crl), cut)
+})
+
+t.test('revoke extends a list with more than a thousand entries', async t => {
+  const { paths, run, issue, company, verdicts } = await setUp(t)
+  for (const path of [paths.ca, paths.brokerCa]) writeFileSync(path, company.cert)
+  writeFileSync(paths.caKey, company.key)
+  const [first, last] = [company.issue('first', 'client'), await issue('last')]
+  const many = Array.from({ length: 1500 }, (_, index) => ({ serial: String(1000 + index) }))
+  writeFileSync(paths.crl, company.list([first, ...many]))
+  t.match(await run('revoke', last), { code: 0 })
+  t.same(await verdicts(join(first.dir, 'cert.pem'), last), ['CERT_REVOKED', 'CERT_REVOKED'])
 })
 
 t.test('rotate-ca takes its steps in order, repeats them harmlessly, and keeps other CAs', async t => {
