@@ -121,7 +121,7 @@ function Sidebar ({ me }: { me: Me }): VNode {
       <div>
         v{me.version}
         <a href={`${root}/api/v1/openapi.json`}>API</a>
-        <a href={`${root}/ui/assets/licenses.txt`} target='_blank'>Licences</a>
+        <a href={`${root}/ui/assets/licenses.txt`} target='_blank' rel='noreferrer'>Licences</a>
       </div>
     </footer>
   </aside>

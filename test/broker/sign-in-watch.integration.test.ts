@@ -2,8 +2,12 @@ import { rm, writeFile } from 'node:fs/promises'
 import t from 'tap'
 import { SignInWatch } from '../../src/broker/sign-in-watch.ts'
 import { SecurityFiles } from '../../src/security/security-files.ts'
+import { runHere } from '../cli/in-process.ts'
 import { clientSecret, startProvider } from '../console/browser/provider.ts'
-import { securityFolder } from '../security/kit.ts'
+import { openSecuredBroker, securityFolder } from '../security/kit.ts'
+import { until } from '../until.ts'
+
+t.setTimeout(300_000)
 
 const folder = await securityFolder(t)
 const { issuer, settings, faults } = await startProvider(t, folder, 'https://console.test/mq')
@@ -39,4 +43,22 @@ t.test('the last good secret outlasts a bad file and an outage', async t => {
   t.equal(files.current.providerAccess?.secret, clientSecret)
   await writeFile(file, clientSecret)
   t.equal(await watch.check(), undefined)
+})
+
+t.test('security status fails until the secret is repaired, without a restart', async t => {
+  await writeFile(settings.oauthClientSecretFile, 'wrong')
+  const { address } = await openSecuredBroker(t, folder, {
+    ...settings,
+    threads: 2,
+    httpConsole: 'auto',
+    logDir: folder.dir
+  })
+  const status = async () =>
+    await runHere(t, ['security', 'status', '--profile', folder.paths.profile, '--broker', address])
+  await until(async () => {
+    const { code, stdout } = await status()
+    return code === 1 && stdout.includes('rejects the client console')
+  })
+  await writeFile(settings.oauthClientSecretFile, clientSecret)
+  await t.resolves(until(async () => (await status()).code === 0))
 })

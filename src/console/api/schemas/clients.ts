@@ -8,7 +8,8 @@ export const logIn = endpoint({
   method: 'POST',
   path: '/login',
   summary: 'Get a cookie for a password or a token',
-  description: 'The cookie is for browsers. It is valid on all brokers for eight hours, or until the password changes.',
+  description:
+    'The cookie is for browsers. All brokers accept it for `http.login_time`, or until the password changes.',
   right: 'none',
   body: v.union([v.object({ user: v.string(), password: v.string() }), v.object({ token: v.string() })])
 })
