@@ -7,8 +7,9 @@
  * ```
  * 0 length of the rest after the checksum u32 | 4 its crc32c u32 | 8 term u32 | 12 vote i32 | 16 group name, UTF-8
  * ```
- * The last entry of a group wins, and a torn tail is truncated. When most entries are obsolete, a compacted file
- * replaces the old one by a rename.
+ * The last entry of a group wins, and a torn tail is truncated. Each entry is written twice, and reading goes on after
+ * a damaged one, because a forgotten vote could be cast again for another candidate. When most entries are obsolete, a
+ * compacted file replaces the old one by a rename.
  */
 import { join } from 'node:path'
 import { assert } from '../base/assert.ts'
@@ -33,8 +34,11 @@ interface Waiting {
 
 const headBytes = 8
 const fixedBytes = 8
+/** Far above any real entry. It bounds the checksums that the search for an entry in damaged bytes computes. */
+const entryBytesMax = 1024
 const compactBytesMin = 4096
 
+/** Returns both copies of an entry. */
 function encodeEntry (group: string, state: HardState): Uint8Array {
   const name = new TextEncoder().encode(group)
   const bytes = new Uint8Array(headBytes + fixedBytes + name.length)
@@ -44,23 +48,33 @@ function encodeEntry (group: string, state: HardState): Uint8Array {
   view.setInt32(12, state.vote)
   bytes.set(name, 16)
   view.setUint32(4, crc32c(bytes.subarray(headBytes)))
-  return bytes
+  return Buffer.concat([bytes, bytes])
 }
 
-/** Reads entries up to the first invalid one, and returns the position at which the valid entries end. */
-function decodeEntries (bytes: Uint8Array, states: Map<string, HardState>): number {
+/** Reads all valid entries. Returns the position at which the last one ends, and the invalid bytes before it. */
+function decodeEntries (bytes: Uint8Array, states: Map<string, HardState>): { size: number, damagedBytes: number } {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  let at = 0
+  let [at, size, damagedBytes] = [0, 0, 0]
   while (at + headBytes + fixedBytes <= bytes.length) {
     const length = view.getUint32(at)
     const end = at + headBytes + length
-    if (length < fixedBytes || end > bytes.length) break
-    if (crc32c(bytes.subarray(at + headBytes, end)) !== view.getUint32(at + 4)) break
+    const fits = length >= fixedBytes && length <= entryBytesMax && end <= bytes.length
+    if (!fits || crc32c(bytes.subarray(at + headBytes, end)) !== view.getUint32(at + 4)) {
+      at++
+      continue
+    }
+    damagedBytes += at - size
     const group = new TextDecoder().decode(bytes.subarray(at + 16, end))
-    states.set(group, { term: view.getUint32(at + 8) as Term, vote: view.getInt32(at + 12) })
-    at = end
+    const state = { term: view.getUint32(at + 8) as Term, vote: view.getInt32(at + 12) }
+    // What follows damage may be a block of an earlier version of the file.
+    if (damagedBytes === 0 || isNewer(state, states.get(group))) states.set(group, state)
+    at = size = end
   }
-  return at
+  return { size, damagedBytes }
+}
+
+function isNewer ({ term }: HardState, known: HardState | undefined): boolean {
+  return known === undefined || term > known.term || (term === known.term && known.vote <= 0)
 }
 
 /** Returns the groups that have a hard state in the file in `folder`. The store may be writing to it concurrently. */
@@ -71,6 +85,8 @@ export async function readVotedGroups (disk: Disk, folder: string): Promise<Read
 }
 
 export class HardStateStore {
+  /** The invalid bytes that {@link open} skipped, apart from a torn tail. */
+  damagedBytes = 0
   readonly #disk: Disk
   readonly #path: string
   readonly #states: Map<string, HardState>
@@ -79,7 +95,7 @@ export class HardStateStore {
   #liveBytes = 0
   #waiting: Waiting[] = []
   #writing: Promise<void> | undefined
-  /** After a failed write the file's content is unknown, so it is rewritten before any further save succeeds. */
+  /** After a failed write or damage, the file is rewritten before any further save succeeds. */
   #mustRewrite = false
   #closed = false
 
@@ -98,7 +114,7 @@ export class HardStateStore {
     const path = join(folder, 'hard-state')
     const states = new Map<string, HardState>()
     const bytes = await readWhole(disk, path) ?? new Uint8Array(0)
-    const size = decodeEntries(bytes, states)
+    const { size, damagedBytes } = decodeEntries(bytes, states)
     // Raft will rely on this content, but after a kill it may be only in the page cache, and after a failed sync no
     // other sync would write it. The file is therefore replaced, or written again in place if the disk is full.
     const content = [bytes.subarray(0, size)]
@@ -112,7 +128,10 @@ export class HardStateStore {
       await file.close()
       throw error
     }
-    return new HardStateStore(disk, path, states, file, size)
+    const store = new HardStateStore(disk, path, states, file, size)
+    store.damagedBytes = damagedBytes
+    store.#mustRewrite = damagedBytes > 0
+    return store
   }
 
   /** Returns the group's last durably saved state. */

@@ -1,8 +1,9 @@
-/** Tests how a start treats terms and votes that the previous process had not made durable. */
+/** Tests how a start treats terms and votes that the previous process had not made durable, or that are damaged. */
 import t from 'tap'
 import type { Term } from '../../src/base/domain/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'
-import { HardStateStore } from '../../src/disk/hard-state-store.ts'
+import { replaceWhole } from '../../src/disk/checked-file.ts'
+import { HardStateStore, readVotedGroups } from '../../src/disk/hard-state-store.ts'
 import { type DiskOperation, FaultyDisk } from './faulty-disk.ts'
 
 // A busy machine is no failure.
@@ -51,3 +52,46 @@ for (const held of ['sync', 'sync-folder'] as const) {
     t.ok(found > 0, `it was found ${found} times`)
   })
 }
+
+const path = '/meta/hard-state'
+
+async function vote (store: HardStateStore, group: string, term: number): Promise<void> {
+  await new Promise(resolve => store.save(group, { term: term as Term, vote: 7 }, resolve))
+}
+
+/** Saves terms 1 to 4 for groups a, b, a and c, changes the file, and opens it again. */
+async function reopened (change: (bytes: Buffer) => Uint8Array) {
+  const disk = new FaultyDisk({ random: seededRandom(1) })
+  const first = await HardStateStore.open(disk, '/meta')
+  for (const [index, group] of [...'abac'].entries()) await vote(first, group, index + 1)
+  await first.close()
+  await replaceWhole(disk, path, [change(Buffer.from(disk.peek(path)))])
+  const store = await HardStateStore.open(disk, '/meta')
+  return { disk, store, terms: [...'abc'].map(group => store.get(group)?.term) }
+}
+
+t.test('no damaged byte costs a vote', async t => {
+  const { length } = (await reopened(bytes => bytes)).disk.peek(path)
+  const found = new Set<string>()
+  for (let at = 0; at < length; at++) {
+    found.add((await reopened(bytes => bytes.with(at, bytes[at]! ^ 0x10))).terms.join())
+  }
+  t.same([...found], ['3,2,4'])
+})
+
+t.test('a destroyed range hides no later vote, and the next save removes it', async t => {
+  const { disk, store, terms } = await reopened(bytes => bytes.fill(0, 0, bytes.length / 2))
+  t.same(terms, [3, undefined, 4])
+  t.same([...await readVotedGroups(disk, '/meta')], ['a', 'c'])
+  t.ok(store.damagedBytes > 0)
+  await vote(store, 'b', 5)
+  const again = await HardStateStore.open(disk.crash(), '/meta')
+  t.same([again.damagedBytes, again.get('a')?.term, again.get('b')?.term], [0, 3, 5])
+})
+
+t.test('an old entry in a torn tail does not take a term back', async t => {
+  const { terms } = await reopened(bytes =>
+    Buffer.concat([bytes, Buffer.alloc(5), bytes.subarray(0, bytes.length / 4)])
+  )
+  t.same(terms, [3, 2, 4])
+})

@@ -153,7 +153,7 @@ t.test('hard states: grouped, durable, compacted', async t => {
   }
   await store.close()
   const size = fs.statSync(join(folder, 'hard-state')).size
-  t.ok(size < 6 * 1000 * 22, `compacted: ${size}`)
+  t.ok(size < 6 * 1000 * 2 * 22, `compacted: ${size}`)
   fs.appendFileSync(join(folder, 'hard-state'), Buffer.from([0, 0, 0, 12, 1, 2]))
   const again = await HardStateStore.open(disk, folder)
   t.same(again.get('t-7'), { term: 11, vote: 7 })
