@@ -129,6 +129,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/disk/disk.ts',
     'src/base/package-version.ts',
     'src/disk/descriptors.ts',
+    'src/runtime/thread-times.ts',
     'src/linux/idle-cores.ts',
     'src/linux/socket-copy.ts',
     'src/base/logging/log-file.ts',

@@ -16,7 +16,8 @@ import {
   transferred,
   type WorkerData
 } from './thread-control.ts'
-import { beatWord, closedWord, utilizationWord } from './thread-words.ts'
+import { ownTaskId } from './thread-times.ts'
+import { beatWord, closedWord, taskIdWord, utilizationWord } from './thread-words.ts'
 
 /** Runs inside the worker: loads the program and serves the supervisor's calls. */
 export async function serveThread (data: unknown, port: MessagePort): Promise<void> {
@@ -140,6 +141,7 @@ function startBeat (words: Int32Array, beatMs: number, onFirstRest: () => void):
     Atomics.store(words, utilizationWord, Math.round(utilization * 1000))
     rest.passed(beatMs, utilization)
   }
+  Atomics.store(words, taskIdWord, ownTaskId())
   beat()
   setInterval(beat, beatMs).unref()
 }

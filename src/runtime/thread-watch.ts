@@ -2,10 +2,11 @@
 import { systemClock } from '../base/clock.ts'
 import { residentBytes } from '../base/metrics/resident-memory.ts'
 import type { OnRuntimeEvent } from './runtime-event.ts'
+import { starvedMs, type ThreadTimes } from './thread-times.ts'
 import type { Thread } from './thread.ts'
 
 export interface ThreadWatchOptions {
-  /** A thread whose beat stops for this long counts as silent. */
+  /** A thread whose beat stops for this long counts as silent. Time in which it waits for a core does not count. */
   readonly silentMs: number
   /** Above this resident size, the process's memory is reported and threads count as silent four times sooner. */
   readonly rssBytesMax: number
@@ -17,6 +18,17 @@ export interface ThreadWatchOptions {
 
 const checksPerSilence = 5
 const beatsPerCheck = 2
+/** Waiting for a core stretches the allowed silence by at most this factor. */
+const stretchMax = 12
+
+/** The last value seen of a thread's heartbeat counter, and what has happened since it was first seen. */
+interface Seen {
+  readonly beat: number
+  readonly since: number
+  starvedMs: number
+  /** Read only while the beat stands still. */
+  times?: ThreadTimes | undefined
+}
 
 /** How often a thread must beat. */
 export function beatMsOf (silentMs: number): number {
@@ -27,8 +39,7 @@ export class ThreadWatch {
   readonly #options: ThreadWatchOptions
   readonly #checkIntervalMs: number
   readonly #timer: NodeJS.Timeout
-  /** The last value seen of each thread's heartbeat counter, and the time at which that value was first seen. */
-  #seen = new Map<Thread, { beat: number, since: number }>()
+  #seen = new Map<Thread, Seen>()
   #checkedAt = systemClock.monotonicMs()
   #memoryHigh = false
 
@@ -45,17 +56,22 @@ export class ThreadWatch {
   #check (): void {
     const { onEvent, onSilent, silentMs, threads } = this.#options
     const now = systemClock.monotonicMs()
+    const elapsedMs = now - this.#checkedAt
     // If this thread was stalled itself, an unchanged beat says nothing about the other threads.
-    const late = now - this.#checkedAt > this.#checkIntervalMs * 2
+    const late = elapsedMs > this.#checkIntervalMs * 2
     this.#checkedAt = now
     const silentMsMax = silentMs / (this.#isMemoryHigh() ? 4 : 1)
-    const seen = new Map<Thread, { beat: number, since: number }>()
+    const seen = new Map<Thread, Seen>()
     for (const thread of threads()) {
       const before = this.#seen.get(thread)
       const { beat } = thread
-      const since = before === undefined || late || before.beat !== beat ? now : before.since
-      seen.set(thread, { beat, since })
-      if (now - since < silentMsMax) continue
+      const isStill = before?.beat === beat && !late
+      seen.set(thread, isStill ? before : { beat, since: now, starvedMs: 0 })
+      if (!isStill) continue
+      const { since, times } = before
+      before.times = thread.readTimes()
+      before.starvedMs += starvedMs(times, before.times, elapsedMs)
+      if (now - since < Math.min(silentMsMax + before.starvedMs, silentMsMax * stretchMax)) continue
       onEvent({ kind: 'thread-silent', thread: thread.thread, silentMs: now - since, actor: thread.currentActor })
       onSilent(thread)
     }

@@ -19,6 +19,8 @@ export const currentActorWord = 65
 export const utilizationWord = 66
 /** The number of actors that the thread has closed during shutdown. Written by its owner. */
 export const closedWord = 67
+/** The kernel's id of the thread, or 0. Written by its owner. */
+export const taskIdWord = 68
 
 const wordCount = 96
 

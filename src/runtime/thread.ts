@@ -13,7 +13,8 @@ import {
   type ThreadInit,
   type WorkerData
 } from './thread-control.ts'
-import { beatWord, closedWord, currentActorWord, utilizationWord } from './thread-words.ts'
+import { type ThreadTimes, threadTimes } from './thread-times.ts'
+import { beatWord, closedWord, currentActorWord, taskIdWord, utilizationWord } from './thread-words.ts'
 
 /** The called thread exited before or during the call. */
 export class ThreadGone extends Error {
@@ -74,6 +75,10 @@ export class Thread {
   /** A counter that rises as long as the thread's event loop runs. */
   get beat (): number {
     return Atomics.load(this.#words, beatWord)
+  }
+
+  readTimes (): ThreadTimes | undefined {
+    return threadTimes(Atomics.load(this.#words, taskIdWord))
   }
 
   /** The actor that runs now or ran last, or -1. */

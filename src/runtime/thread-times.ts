@@ -1,0 +1,38 @@
+/** Reads from Linux how a thread was scheduled; see proc_pid_stat(5) and the kernel's "Scheduler Statistics". */
+import { readFileSync, readlinkSync } from 'node:fs'
+
+export interface ThreadTimes {
+  /** Whether the thread runs or waits for a core. */
+  readonly isRunnable: boolean
+  readonly ranMs: number
+  /** The time that it has waited for a core. A wait is added only when it ends. */
+  readonly waitedMs: number
+}
+
+/** Returns the kernel's id of the calling thread, or 0 if the system does not tell. */
+export function ownTaskId (): number {
+  try {
+    return Number(readlinkSync('/proc/thread-self').split('/').at(-1))
+  } catch {
+    return 0
+  }
+}
+
+/** Returns undefined if the system does not tell. */
+export function threadTimes (taskId: number): ThreadTimes | undefined {
+  const read = (name: string): string => readFileSync(`/proc/self/task/${taskId}/${name}`, 'latin1')
+  try {
+    const [ranMs = 0, waitedMs = 0] = read('schedstat').split(' ').map(nanoseconds => Number(nanoseconds) / 1e6)
+    const stat = read('stat')
+    return ranMs > 0 ? { isRunnable: stat[stat.lastIndexOf(')') + 2] === 'R', ranMs, waitedMs } : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns how much of the time between two readings the thread spent waiting for a core. */
+export function starvedMs (before: ThreadTimes | undefined, after: ThreadTimes | undefined, elapsedMs: number): number {
+  if (before === undefined || after === undefined) return 0
+  const offCoreMs = Math.max(0, elapsedMs - (after.ranMs - before.ranMs))
+  return after.isRunnable ? offCoreMs : Math.min(offCoreMs, after.waitedMs - before.waitedMs)
+}

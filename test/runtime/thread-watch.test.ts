@@ -1,0 +1,42 @@
+/** The watchdog tells a thread that hangs from one that waits for a core. */
+import { existsSync } from 'node:fs'
+import { mock } from 'node:test'
+import t from 'tap'
+import { systemClock } from '../../src/base/clock.ts'
+import { ownTaskId, type ThreadTimes, threadTimes } from '../../src/runtime/thread-times.ts'
+import { ThreadWatch } from '../../src/runtime/thread-watch.ts'
+import type { Thread } from '../../src/runtime/thread.ts'
+
+/** Returns the seconds after which a thread without a beat is reported. */
+function secondsToReport (timesAt: (nowMs: number) => ThreadTimes | undefined): number | undefined {
+  let nowMs = 0
+  const reported: number[] = []
+  const thread = { beat: 1, readTimes: () => timesAt(nowMs) } as Thread
+  mock.timers.enable({ apis: ['setInterval'] })
+  mock.method(systemClock, 'monotonicMs', () => nowMs)
+  const watch = new ThreadWatch({
+    silentMs: 5000,
+    rssBytesMax: Infinity,
+    threads: () => [thread],
+    onEvent: () => {},
+    onSilent: () => reported.push(nowMs / 1000)
+  })
+  for (; nowMs < 100_000; nowMs += 1000) mock.timers.tick(1000)
+  watch.close()
+  mock.reset()
+  return reported[0]
+}
+
+t.test('time in which a thread waits for a core is no silence, up to a bound', async t => {
+  t.equal(secondsToReport(() => undefined), 5, 'the system does not tell')
+  t.equal(secondsToReport(now => ({ isRunnable: true, ranMs: now, waitedMs: 0 })), 5, 'it spins')
+  t.equal(secondsToReport(() => ({ isRunnable: false, ranMs: 1, waitedMs: 0 })), 5, 'it is blocked')
+  t.equal(secondsToReport(now => ({ isRunnable: true, ranMs: now / 10, waitedMs: 0 })), 41, 'it gets a tenth of a core')
+  t.equal(secondsToReport(now => ({ isRunnable: false, ranMs: 1, waitedMs: now / 2 })), 9, 'it waits half of the time')
+  t.equal(secondsToReport(() => ({ isRunnable: true, ranMs: 1, waitedMs: 0 })), 60, 'it never runs')
+})
+
+t.test('the kernel reports this thread as running', { skip: !existsSync('/proc/self/schedstat') }, async t => {
+  t.match(threadTimes(ownTaskId()), { isRunnable: true })
+  t.equal(threadTimes(0), undefined)
+})
