@@ -296,9 +296,11 @@ export class PartitionFactory {
     // now, because the next checkpoint no longer records the weaker mode.
     const isUnsure = context.init.amnesia && opened.relaxed && config.flush === 'always'
     let amnesia
+    let kept: string | undefined
     try {
       if (isUnsure) await notes.write('maybe')
       amnesia = await notes.read()
+      if (amnesia === 'surely' && await notes.keepsDamaged()) kept = notes.damagedDirectory
     } catch (error) {
       await opened.log.abandon()
       throw error
@@ -308,7 +310,7 @@ export class PartitionFactory {
       `${topicId}-${partition}` as RaftGroupKey,
       opened.log,
       state,
-      { amnesia, notes },
+      { amnesia, notes, acceptsLoss: () => this.#acceptsLoss(spec, kept) },
       spec.voters,
       follower => replicas.quotas.of(topicId, partition, follower)
     )
@@ -372,6 +374,16 @@ export class PartitionFactory {
       await notes.settled()
     }
     return actor
+  }
+
+  /** @param kept  the folder of a damaged log, which holds the last copy and would be deleted if the replica went on */
+  #acceptsLoss ({ topic, partition }: PartitionSpec, kept: string | undefined): boolean {
+    const outcome = kept === undefined ? 'it continues without them' : 'it has no leader while its damaged log is kept'
+    this.#options.logger.error(
+      { topic, partition, kept },
+      `the only replica of a partition has lost records: ${outcome}`
+    )
+    return kept === undefined
   }
 
   /** Returns the empty state that a log is replayed into: a partition's state, or a coordinator's table. */

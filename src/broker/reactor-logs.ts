@@ -189,7 +189,7 @@ export class ReactorLogs {
     await notes.write('surely')
     // An earlier damaged log that is still there is kept. The current log came from other replicas, which still have
     // it.
-    if ((await disk.list(notes.damagedDirectory)).length > 0) {
+    if (await notes.keepsDamaged()) {
       return await removeLogFolder(disk, this.directory(topicId, partition))
     }
     await disk.rename(this.directory(topicId, partition), notes.damagedDirectory)

@@ -76,7 +76,11 @@ export class ReplicaFactory {
     group: RaftGroupKey,
     log: Log,
     state: ReplicaState,
-    { amnesia, notes }: { amnesia: AmnesiaNote | undefined, notes: AmnesiaNotes },
+    { amnesia, notes, acceptsLoss }: {
+      amnesia: AmnesiaNote | undefined
+      notes: AmnesiaNotes
+      acceptsLoss?: () => boolean
+    },
     intendedMembers: readonly MemberId[] = [],
     quotaOf?: QuotaOf
   ): Replica {
@@ -112,6 +116,7 @@ export class ReplicaFactory {
       alwaysSynced: group === metadataGroupKey,
       amnesia: amnesia ?? (init.amnesia && log.config.flush !== 'always' ? 'maybe' : undefined),
       notes,
+      acceptsLoss,
       noted: amnesia !== undefined
     })
   }

@@ -61,6 +61,7 @@ export type JobName =
   'return-ticket' |
   'clear' |
   'repair' |
+  'resume' |
   'truncate' |
   'restart' |
   'sync' |
@@ -88,6 +89,7 @@ export const exclusiveJobs: ReadonlySet<JobName> = new Set<JobName>([
   'return-ticket',
   'clear',
   'repair',
+  'resume',
   'truncate',
   'restart'
 ])

@@ -78,6 +78,10 @@ export class AmnesiaNotes {
     return `${this.#directory}.damaged`
   }
 
+  async keepsDamaged (): Promise<boolean> {
+    return (await this.#disk.list(this.damagedDirectory)).length > 0
+  }
+
   /** Records that the log conflicts with the group's log and must be discarded. Posts {@link LogDiverged}. */
   readonly diverged: Effect = {
     run: post =>

@@ -40,6 +40,8 @@ export interface ReplicaOptions {
    * them before it votes again, even if its log does not list them.
    */
   readonly intendedMembers?: readonly MemberId[]
+  /** Called if the replica has lost entries that no other one has. Returns whether it may lead without them. */
+  readonly acceptsLoss?: (() => boolean) | undefined
   readonly notes?: AmnesiaEffects
   /** Whether a marker file on disk says that the replica has lost, or may have lost, entries. */
   readonly noted?: boolean

@@ -69,7 +69,8 @@ async function made (
   disk: FaultyDisk,
   logs: ReactorLogs,
   spec: Partial<PartitionSpec>,
-  fresh = true
+  fresh = true,
+  onMade: (acceptsLoss: () => boolean) => void = () => {}
 ): Promise<string[]> {
   const told: string[] = []
   const factory = new PartitionFactory({
@@ -85,7 +86,8 @@ async function made (
     logger: { ...quiet, error: (_fields: unknown, text: string) => told.push(text) },
     replicas: {
       state: (voters: MemberId[], owner: DerivedState) => new ReplicaState(votersOnly(voters), owner),
-      make: () => {
+      make: (_group: unknown, _log: unknown, _state: unknown, { acceptsLoss }: { acceptsLoss: () => boolean }) => {
+        onMade(acceptsLoss)
         throw new Error('made')
       }
     }
@@ -236,4 +238,14 @@ t.test('a log that is gone is surely lost, also where it was only doubted before
   await logs.notes('a', 0).write('maybe')
   await made(t, disk, logs, { initial: members(1, 2, 3), voters: members(1, 2, 3) })
   t.equal(await logs.notes('a', 0).read(), 'surely')
+})
+
+t.test('an only replica does not start over while its damaged log holds the last copy', async t => {
+  const { disk, logs } = await damagedLog(members(1, 2, 3))
+  const spec = { initial: members(1, 2, 3), voters: members(1) }
+  const accepted: boolean[] = []
+  await made(t, disk, logs, spec, true, acceptsLoss => accepted.push(acceptsLoss()))
+  await disk.removeFolder('/d/topics/a-0.damaged')
+  await made(t, disk, logs, spec, true, acceptsLoss => accepted.push(acceptsLoss()))
+  t.same(accepted, [false, true])
 })

@@ -42,6 +42,8 @@ export interface ClusterOptions {
   readonly seed?: number
   readonly initial?: readonly number[]
   readonly config?: Partial<LogConfig>
+  readonly configOf?: (member: number) => Partial<LogConfig>
+  readonly acceptsLoss?: () => boolean
   readonly timing?: Partial<ReplicaTiming>
   readonly limits?: Partial<RaftLimits>
   /** Memory for the newest bytes of a log; small, so that followers that lag are served from the files. */
@@ -180,7 +182,7 @@ export class Node<State extends DerivedState = DerivedState> {
     started(system.start(groupId, async () => {
       const state = owner.state()
       const replicaState = new ReplicaState(this.cluster.initial, state)
-      const config = { ...defaultLogConfig, ...options.config }
+      const config = { ...defaultLogConfig, ...options.config, ...options.configOf?.(this.member) }
       const notes = new AmnesiaNotes(disk, directory, error => {
         this.crashes.push(error as Error)
       })
@@ -229,6 +231,7 @@ export class Node<State extends DerivedState = DerivedState> {
         amnesia: options.amnesia?.(this) ?? loss,
         alwaysSynced: config.flush === 'always',
         notes,
+        acceptsLoss: options.acceptsLoss,
         noted: loss !== undefined,
         onElection: () => {
           this.elections++

@@ -287,3 +287,37 @@ t.test('the only voter, which leads with a full disk, notes what is wanted when 
   t.same([cluster.check(), cluster.crashes], [[], []])
   await cluster.close()
 })
+
+t.test('the only voter of a moved group leads after it has lost its log, once that is certain and accepted', async t => {
+  let accepts = false
+  const cluster = new ValuesCluster({ acceptsLoss: () => accepts })
+  await cluster.append(3)
+  const only = cluster.add(4)
+  only.start()
+  await cluster.until(() => only.isUp, 'it runs')
+  await become(cluster, [4])
+  await cluster.close()
+  await only.loseLog()
+  cluster.committed.clear()
+  only.start()
+  await cluster.until(() => only.isUp, 'it runs again')
+  const leadsWith = async (certain: MemberId[]): Promise<boolean> => {
+    cluster.act(only, (replica, out) => {
+      replica.setCertainVoters(certain)
+      replica.setTarget({ voters: [only.member], learners: [], generation, settled: true }, out)
+    })
+    await cluster.run(3000)
+    return cluster.leader === only
+  }
+  t.notOk(await leadsWith([only.member]))
+  accepts = true
+  t.notOk(await leadsWith([]))
+  t.ok(await leadsWith([only.member]))
+  await cluster.append(2)
+  t.equal(only.replica.configuration.generation, generation, 'its log records the voters')
+  only.crash(true)
+  only.start()
+  await cluster.elected()
+  t.equal(cluster.texts(only).length, 2)
+  t.same([cluster.check(), cluster.crashes], [[], []])
+})
