@@ -77,7 +77,7 @@ export interface BrokerHooks {
   readonly onUncleanStop?: () => void
   /** Called when the data folder was removed. Without this hook the broker closes. */
   readonly onFolderLost?: () => void
-  /** Called when the broker has closed because it was removed from its cluster while it was out of reach. */
+  /** Called when the broker has closed because its cluster has removed or replaced it, or needs a newer version. */
   readonly onRemoved?: (reason: string) => void
   /** Called with the text of each log line that says what the start is waiting for. */
   readonly onStartNews?: (text: string) => void

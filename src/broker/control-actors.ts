@@ -33,9 +33,15 @@ export interface ControllerParts extends ReactorParts {
   readonly usedBytes: () => number
 }
 
-export async function openVotes ({ context, ports }: ReactorParts): Promise<Actor> {
+export async function openVotes ({ context, ports, logger }: ReactorParts): Promise<Actor> {
   const folder = join(context.init.config.dataDir, 'meta')
   const store = await HardStateStore.open(ports.disk, folder)
+  if (store.damagedBytes > 0) {
+    logger.warn(
+      { file: join(folder, 'hard-state'), bytes: store.damagedBytes },
+      'skipped damaged entries among the votes'
+    )
+  }
   return new Votes(
     store,
     async () => await spendReserve(ports.disk, folder),
@@ -72,10 +78,16 @@ export async function openController (
     features: featureRange,
     ...init.listeners.length === 0 ? {} : { listeners: init.listeners }
   }
+  const reportRejection = (reason: string, isServing: boolean): void => {
+    context.askMain?.({ kind: 'report-removal', reason, isServing } satisfies MainRequest).catch(() => {})
+  }
   const notes = logs.notes(metadataTopicId, 0)
   const { log, state, entries } = await openMetadata({ config, membership, registration, logs, replicas, logger })
     .catch(error => {
-      throw error instanceof TooOld ? new Unstartable(error.message) : error
+      if (!(error instanceof TooOld)) throw error
+      // The error ends a start. A broker that has already started would run on without a controller.
+      reportRejection(error.message, true)
+      throw new Unstartable(error.message)
     })
   return new Controller({
     replica: replicas.make(metadataGroupKey, log, state, { amnesia: await notes.read(), notes }),
@@ -108,14 +120,17 @@ export async function openController (
       run: () => {
         logger.error(
           { reason },
-          `the cluster rejected this broker, which ${isServing ? 'stops' : 'waits to be admitted'}`
+          `the cluster rejected this broker, which ${isServing ? 'stops' : 'waits and serves no clients'}`
         )
-        context.askMain?.({ kind: 'report-removal', reason, isServing } satisfies MainRequest).catch(() => {})
+        reportRejection(reason, isServing)
       }
     }),
-    comeBack: peers => ({
+    comeBack: (peers, yields) => ({
       run: post => {
-        comeBack({ config, membership, request: registration, calls: ports.calls }, peers)
+        comeBack(
+          { config, membership, request: { ...registration, ...yields && { yields } }, calls: ports.calls },
+          peers
+        )
           .catch((): CameBack => ({ peers: [], rejection: undefined }))
           .then(back => post<JoinAttempted>({ kind: 'join-attempted', ...back }))
       }

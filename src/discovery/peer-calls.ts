@@ -22,7 +22,10 @@ export interface Discovered extends HostPort {
 }
 
 /** The registration that a joining broker sends to the controller. A repeated request gets the same ids. */
-export type JoinRequest = BrokerRegistration
+export interface JoinRequest extends BrokerRegistration {
+  /** Set if the data folder must not take its node back from one that has replaced it. Since feature level 14. */
+  readonly yields?: boolean
+}
 
 /** The controller's response, relayed by the member that received the request. */
 export type JoinResponse =
@@ -37,7 +40,7 @@ export type JoinResponse =
   { readonly kind: 'later', readonly reason: string } |
   /** Another data folder of this node is still registered. A retry may succeed once its session has expired. */
   { readonly kind: 'taken', readonly reason: string } |
-  /** The broker was removed from the cluster. A retry succeeds once an operator has admitted it. */
+  /** The broker was removed from the cluster, or replaced. Only an operator can change that. */
   { readonly kind: 'removed', readonly reason: string } |
   /** A retry would not help. */
   { readonly kind: 'refused', readonly reason: string }

@@ -27,7 +27,7 @@ export interface CameBack {
   readonly peers: readonly PeerAddress[]
   /** The reason why the cluster no longer accepts this data folder, if a broker gave one. */
   readonly rejection: string | undefined
-  /** Set if the reason comes from the active controller, and is that the broker was removed. */
+  /** Set if the reason comes from the active controller, and is that the broker was removed or replaced. */
   readonly isRemoved?: true
 }
 

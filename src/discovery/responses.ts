@@ -79,7 +79,8 @@ export function readJoinRequest (value: unknown): JoinRequest {
     raftHost: text(fields, 'raftHost'),
     raftPort: number(fields, 'raftPort', 1, 65535),
     rack: fields.rack === null || fields.rack === undefined ? null : text(fields, 'rack', /^[^\n]{1,4096}$/),
-    features: { min: number(features, 'min', 0), max: number(features, 'max', 0) }
+    features: { min: number(features, 'min', 0), max: number(features, 'max', 0) },
+    ...fields.yields === true && { yields: true }
   }
 }
 

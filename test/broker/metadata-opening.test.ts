@@ -10,6 +10,8 @@ import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { type MetadataOpening, openMetadata, type OpenedMetadata } from '../../src/broker/metadata-opening.ts'
+import { type ControllerParts, openController } from '../../src/broker/control-actors.ts'
+import { featureRange } from '../../src/base/versions.ts'
 import { votersOnly } from '../../src/raft/configuration.ts'
 import { ReactorLogs, type ReactorLogsOptions } from '../../src/broker/reactor-logs.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
@@ -147,4 +149,22 @@ t.test('a snapshot, or a record behind it, may say that this program is too old'
     const { logs } = await written({ [when]: [finalized] })
     await t.rejects(opened(logs), { name: 'TooOld' }, when)
   }
+})
+
+t.test('a controller that is too old for its log asks the main thread to stop the broker', async t => {
+  const { logs } = await written({ last: [{ kind: 'feature-finalized', level: featureRange.max + 1 }] })
+  const requests: object[] = []
+  const init = {
+    config: { logSegmentBytes: 1 << 20, logIndexIntervalBytes: 4096 },
+    membership: { metadataInitialVoters: founders(1), peers: [] },
+    broker: {},
+    listeners: []
+  }
+  const parts = {
+    context: { init, askMain: async (request: object) => requests.push(request) },
+    logs,
+    replicas: { state: (voters: MemberId[], owner: DerivedState) => new ReplicaState(votersOnly(voters), owner) }
+  }
+  await t.rejects(openController(parts as unknown as ControllerParts), { name: 'Unstartable' })
+  t.match(requests, [{ kind: 'report-removal', reason: /start a newer version/, isServing: true }])
 })

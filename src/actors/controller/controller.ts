@@ -49,7 +49,7 @@ import { SecurityFeed } from './security-feed.ts'
 import { SelfRegistration } from './self-registration.ts'
 import { PeerList } from './peer-list.ts'
 import { Publisher } from './publisher.ts'
-import { assertFit, assertLevel, memberWith } from './registration.ts'
+import { assertFit, assertLevel, isReplaced, memberWith } from './registration.ts'
 import type { ForgetTopic } from '../groups/messages.ts'
 
 export type { ControllerOptions, Placer } from './options.ts'
@@ -141,7 +141,7 @@ export class Controller implements Actor<ControllerMessage> {
     })
     this.#peers = new PeerList({ self, links: peers, state, known: knownPeers })
     this.#broker = new SelfRegistration(options, state)
-    this.#rejoin = new Rejoin(options)
+    this.#rejoin = new Rejoin(options, state)
     this.#host = new StateMachineHost({
       // A broker with a full disk may lead the metadata log, because the files of deleted topics may be what fills the
       // disk, and they are removed only once a leader has confirmed the metadata. The exception is a standalone broker
@@ -643,6 +643,7 @@ export class Controller implements Actor<ControllerMessage> {
     else if (this.#leader !== 0 && this.#leader !== member) this.#send(this.#leader, beat)
     else return
     this.#replicas.verify()
+    if (this.#rejoin.yields && isReplaced(nodeId, member, this.#state)) return
     this.#broker.register((registration, respond) => this.#request(registration, respond))
   }
 }

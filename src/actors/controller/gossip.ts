@@ -65,7 +65,6 @@ export class Gossip {
     if (this.#refreshed >= all.length) this.#refreshed = 0
     const reports = all.slice(this.#refreshed, this.#refreshed + count)
     this.#refreshed += count
-    if (reports.length === 0) return
     for (const member of others()) this.#tell(member, reports, out)
   }
 

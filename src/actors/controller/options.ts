@@ -80,8 +80,8 @@ export interface ControllerOptions {
   /** Whether this broker has only just joined, so that the others know its address. */
   readonly isFresh: boolean
   /** Sends a join request to these peers and to any that discovery finds, and posts `join-attempted`. */
-  readonly comeBack: (peers: readonly PeerAddress[]) => Effect
-  /** Reports that the cluster has removed this broker, and stops the broker if it serves clients. */
+  readonly comeBack: (peers: readonly PeerAddress[], yields: boolean) => Effect
+  /** Reports that the cluster has removed or replaced this broker, and stops the broker if it serves clients. */
   readonly onRemoved: (reason: string, isServing: boolean) => Effect
   readonly random: RandomSource
   readonly defaultPartitions: number

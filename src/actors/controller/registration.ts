@@ -43,10 +43,10 @@ export interface RegistrationContext {
 
 /**
  * Decides the request of a broker that wants to become a member, or to look up its ids. A repeated request gets the
- * same ids.
+ * same ids. A data folder that `yields` does not take its node back from the folder that replaced it.
  */
 export function decideJoin (
-  body: BrokerRegistration,
+  { yields, ...body }: BrokerRegistration & { readonly yields?: boolean },
   { state, isReachable }: RegistrationContext
 ): RegistrationDecided {
   const problem = bodyProblem(body, state)
@@ -55,6 +55,13 @@ export function decideJoin (
   const member = memberWith(body.directoryId, state)
   if (member !== undefined) {
     const nodeId = state.nodeOf(member)!
+    if (yields === true && isReplaced(nodeId, member, state) && state.members.get(member)!.isRemoved !== true) {
+      return rejection(
+        ErrorCode.BROKER_ID_NOT_REGISTERED,
+        `broker ${nodeId} (${body.name}) was replaced by one with another data folder; ` +
+          'to return to this folder, stop the other broker and then start this one again'
+      )
+    }
     // A join request has no listeners, so the stored ones stay until the broker registers.
     const { listeners } = state.brokers.get(nodeId) ?? {}
     return decideRegistration(
@@ -93,6 +100,11 @@ export function decideRegistration (
   if (broker === undefined || broker.member === member) return registered(stored, nodeId, member, broker)
   // An earlier data folder of the node has returned. It is rejected while the folder that replaced it is running.
   return isReachable(broker) ? collision(body) : registered(stored, nodeId, member, undefined)
+}
+
+/** Whether the node is registered with another data folder than that of `member`. */
+export function isReplaced (nodeId: NodeId, member: MemberId, { brokers }: MetadataState): boolean {
+  return (brokers.get(nodeId)?.member ?? member) !== member
 }
 
 function removalText ({ name }: BrokerRegistration, nodeId: NodeId, { brokers }: MetadataState): string {

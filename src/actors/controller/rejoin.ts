@@ -4,14 +4,21 @@
  *
  * A broker that was paused or cut off for a whole session asks as well. It may have been removed meanwhile, and the
  * others do not contact a removed broker.
+ *
+ * A replaced data folder takes its node back if an operator starts it in place of its successor. A broker that merely
+ * wakes up, or that has long waited beside a running successor, *yields*: its successor may only be restarting.
  */
 import { backOffMs } from '../../base/back-off.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
+import { admissionLevel } from '../../base/versions.ts'
+import type { MetadataState } from './metadata/state.ts'
 import type { ControllerOptions } from './options.ts'
 
 const joinBackOff = { firstMs: 1000, msMax: 4000 }
+/** A starting broker yields after it has been rejected for this many sessions. */
+const claimSessions = 10
 
 /** The outcome of one round of join requests. */
 export interface JoinAttempted extends Message {
@@ -20,7 +27,7 @@ export interface JoinAttempted extends Message {
   readonly peers: readonly PeerAddress[]
   /** The reason why the cluster no longer accepts this data folder, if a broker gave one. */
   readonly rejection: string | undefined
-  /** Set if the reason comes from the active controller, and is that the broker was removed. */
+  /** Set if the reason comes from the active controller, and is that the broker was removed or replaced. */
   readonly isRemoved?: true
 }
 
@@ -28,7 +35,10 @@ type RejoinOptions = Pick<ControllerOptions, 'comeBack' | 'isFresh' | 'note' | '
 
 export class Rejoin {
   readonly #options: RejoinOptions
+  readonly #state: MetadataState
   #isBack: boolean
+  #rejectedSince = Infinity
+  #hasClaimExpired = false
   /** When this broker started or last knew a leader. Infinity after a rejection. */
   #inTouchAt: number | undefined
   /** Whether the cluster has yet to confirm this broker after an absence. */
@@ -39,9 +49,14 @@ export class Rejoin {
   /** Set when the cluster has replaced or unregistered this data folder. The local metadata must then not be served. */
   #rejection: string | undefined
 
-  constructor (options: RejoinOptions) {
+  constructor (options: RejoinOptions, state: MetadataState) {
+    this.#state = state
     this.#options = options
     this.#isBack = options.isFresh
+  }
+
+  get yields (): boolean {
+    return (this.#isBack || this.#hasClaimExpired) && this.#state.featureLevel >= admissionLevel
   }
 
   get isRejected (): boolean {
@@ -57,7 +72,7 @@ export class Rejoin {
     this.#isBack ||= isBack
     if ((this.#isBack && !this.#wasAbsent) || this.#isInFlight || now < this.#dueAt) return
     this.#isInFlight = true
-    out.effect(this.#options.comeBack(peers()))
+    out.effect(this.#options.comeBack(peers(), this.yields))
   }
 
   /** @param isServing  whether this broker has begun to serve clients */
@@ -66,8 +81,10 @@ export class Rejoin {
     this.#dueAt = now + backOffMs(joinBackOff, ++this.#attempts)
     // If no broker gave a definite response, the previous outcome stands.
     if (peers.length === 0 && rejection === undefined) return
-    // A running broker that was replaced stops asking, or it would displace its successor at that one's next restart.
-    this.#wasAbsent = false
+    this.#rejectedSince = rejection === undefined ? Infinity : Math.min(this.#rejectedSince, now)
+    this.#hasClaimExpired = now - this.#rejectedSince > claimSessions * this.#options.timing.sessionMs
+    // A running broker asks until the active controller decides. If it cannot yield, asking could displace another.
+    this.#wasAbsent = rejection !== undefined && isRemoved !== true && this.yields
     if (rejection !== undefined) this.#inTouchAt = Infinity
     if (rejection !== undefined && rejection !== this.#rejection) {
       const outcome = isServing ? 'restart it' : 'it serves no clients until it can rejoin'

@@ -128,7 +128,9 @@ export class BrokerNode {
       knownPeers: cluster.founders,
       isFresh: false,
       onRemoved: (reason, isServing) => ({ run: () => this.notes.push(`${isServing ? 'stops' : 'waits'}: ${reason}`) }),
-      comeBack: peers => ({ run: post => this.#askToJoin(peers.map(({ host }) => host), reply => post(reply)) }),
+      comeBack: (peers, yields) => ({
+        run: post => this.#askToJoin(peers.map(({ host }) => host), yields, reply => post(reply))
+      }),
       random: seededRandom(cluster.seed * 10_000 + cluster.incarnations++),
       defaultPartitions: 1,
       defaultReplicas: 1,
@@ -166,7 +168,7 @@ export class BrokerNode {
   }
 
   /** Sends join requests to these hosts on separate connections, so they need not know this broker's address. */
-  #askToJoin (hosts: readonly string[], done: (reply: AnyMessage) => void): void {
+  #askToJoin (hosts: readonly string[], yields: boolean, done: (reply: AnyMessage) => void): void {
     const requested = this.cluster.nodes.filter(node =>
       node !== this && node.up && [...this.endpoints, ...hosts].includes(node.raftHost)
     )
@@ -193,7 +195,7 @@ export class BrokerNode {
       this.cluster.later(() => {
         if (!node.up) return hear({ kind: 'joined', errorCode: ErrorCode.NOT_CONTROLLER })
         node.#waiting.set(node.#correlation, hear)
-        node.ask({ kind: 'join', body: registration(this.id, this.change) })
+        node.ask({ kind: 'join', body: { ...registration(this.id, this.change), yields } })
       })
     }
   }

@@ -270,3 +270,46 @@ t.test('a running broker asks after a long absence, and stops if it was removed'
   t.ok(absent.notes.includes(`stops: ${removal}`))
   t.equal(brokerOf(cluster, 3), undefined)
 })
+
+/** Broker 3 is paused, and another folder takes its place. */
+function withPausedBroker (): { cluster: Cluster, paused: BrokerNode, successor: BrokerNode } {
+  const cluster = Cluster.ready({ change: () => newest })
+  const paused = cluster.nodes.pop()!
+  cluster.advance(8000)
+  const change = { ...newest, directoryId: 'empty', raftHost: 'raft-successor' }
+  join(cluster, 3, change)
+  const successor = cluster.add(3, 3, 4, change)
+  cluster.advance(5000)
+  paused.replica.leader = 0 as MemberId
+  return { cluster, paused, successor }
+}
+
+for (const state of ['runs', 'restarts', 'runs without a controller']) {
+  t.test(`a replaced broker that wakes stops, and its successor, which ${state}, keeps its place`, async t => {
+    const { cluster, paused, successor } = withPausedBroker()
+    successor.up = state !== 'restarts'
+    cluster.advance(8000)
+    if (state === 'runs without a controller') cluster.depose()
+    cluster.nodes.push(paused)
+    cluster.advance(5000)
+    // This also gives it the metadata that names its successor.
+    cluster.elect(1)
+    cluster.advance(15_000)
+    t.match(paused.notes.filter(note => note.startsWith('stops')), [/was replaced by one with another data folder/])
+    t.equal(brokerOf(cluster, 3).member, 4)
+  })
+}
+
+t.test('a replaced folder that has waited beside its successor takes its place only after a new start', async t => {
+  const { cluster, paused, successor } = withPausedBroker()
+  cluster.nodes.unshift(paused)
+  cluster.restart(3)
+  cluster.advance(70_000)
+  successor.up = false
+  cluster.advance(20_000)
+  t.equal(brokerOf(cluster, 3).member, 4)
+  t.equal(paused.image, undefined)
+  cluster.restart(3)
+  cluster.advance(15_000)
+  t.match(brokerOf(cluster, 3), { member: 3, fenced: false })
+})

@@ -758,3 +758,48 @@ t.test('leaders that are asked for twice in one request are told of twice', asyn
   cluster.advance(1000)
   t.match(cluster.node(1).respond(correlation), { results: [{ errorCode: 0 }, { errorCode: 0 }] })
 })
+
+for (const [direction, from, to] of [['to', 1, 4], ['from', 4, 1]] as const) {
+  t.test(`a hundred moves ${direction} a dead broker do not block a drain`, async t => {
+    const cluster = Cluster.ready()
+    joined(cluster, 4)
+    const hundred = Array.from({ length: 100 }, (_, partition) => partition)
+    const assignments = [...hundred.map(() => [from]), [3]]
+    const topics = [{ name: 'orders', partitions: 101, replicas: 1, config: {}, assignments }]
+    requested(cluster, 1, { kind: 'create-topics', topics, validateOnly: false, timeoutMs: 5000 })
+    cluster.stop(4)
+    reassign(cluster, 0, null, {
+      partitions: hundred.map(partition => ({ topic: 'orders', partition, replicas: [to] }))
+    })
+    const drain = (): number => requested(cluster, 1, { kind: 'drain-broker', nodeId: 3, drain: true }).partitionsLeft
+    t.equal(drain(), 1)
+    cluster.advance(12_000)
+    t.same([drain(), listed(cluster).length], [0, 100])
+  })
+}
+
+t.test('a deposed controller does not report that nothing moves, or that a broker is empty', async t => {
+  const cluster = Cluster.ready()
+  const drain = { kind: 'drain-broker', nodeId: 3, drain: true }
+  requested(cluster, 1, drain)
+  const deposed = cluster.node(1)
+  deposed.replica.confirmedRound = 0
+  const asked = [deposed.ask(drain), deposed.ask({ kind: 'list-reassignments', partitions: null })]
+  cluster.settle()
+  cluster.elect(2)
+  for (const correlation of asked) t.match(deposed.respond(correlation), { errorCode: ErrorCode.NOT_CONTROLLER })
+})
+
+t.test('a broker that leads nothing corrects the thread ports of its last run', async t => {
+  const cluster = Cluster.ready()
+  const ports = (): unknown => cluster.node(1).image!.brokers[2]!.threadPorts
+  cluster.node(1).feed({
+    kind: 'controller-in',
+    from: 3,
+    body: { kind: 'leaders-told', leaders: [], threadPorts: [7] }
+  })
+  cluster.settle()
+  t.same(ports(), [7])
+  cluster.advance(2000)
+  t.equal(ports(), undefined)
+})

@@ -34,7 +34,7 @@ import { noNode } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { BrokerState, MetadataState } from '../metadata/state.ts'
 import { metadataGroup } from './metadata-voters.ts'
-import { neededMoves, replicasLeft } from './mover.ts'
+import { advancingMoves, neededMoves, replicasLeft } from './mover.ts'
 import type { ControllerOptions } from '../options.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { decideSilence } from './silence-decisions.ts'
@@ -54,7 +54,7 @@ import { topicNotes } from './topic-notes.ts'
 
 /**
  * The controller starts moves of its own (to empty a broker, or to replace or add replicas) only while fewer than this
- * many partitions are being reassigned.
+ * many moves are advancing.
  */
 const movesMax = 100
 /** The maximum number of partitions that one check hands over to their preferred leaders. */
@@ -147,7 +147,14 @@ export class Active {
         out
       )
     }
-    if (request.kind === 'read-metadata') return this.#read(request, respond, out)
+    if (request.kind === 'read-metadata') {
+      return this.#confirm(
+        request,
+        { kind: 'metadata-read', errorCode: ErrorCode.NONE, errorMessage: null },
+        respond,
+        out
+      )
+    }
     if (request.kind === 'list-reassignments') {
       const partitions = listReassignments(request, this.state)
       return this.#conclude(
@@ -295,15 +302,13 @@ export class Active {
     }]
   }
 
-  #read (request: Extract<ActiveRequest, { kind: 'read-metadata' }>, respond: Respond, out: Outbox): void {
-    this.#parts.host.read((known, out) => {
-      respond(
-        known
-          ? { kind: 'metadata-read', errorCode: ErrorCode.NONE, errorMessage: null }
-          : rejection(request, ErrorCode.NOT_CONTROLLER, 'the controller has moved'),
-        out
-      )
-    }, out)
+  /** Replies once a majority has confirmed that this controller is still the active one. */
+  #confirm (request: ActiveRequest, reply: PlainReply, respond: Respond, out: Outbox): void {
+    const { host } = this.#parts
+    const done: Decided = (known, out) =>
+      respond(known ? reply : rejection(request, ErrorCode.NOT_CONTROLLER, 'the controller has moved'), out)
+    if (host.canRead) host.read(done, out)
+    else done(false, out)
   }
 
   /**
@@ -331,7 +336,10 @@ export class Active {
       }
       this.#parts.publish()
       for (const { fields, text } of notes) this.#options.note(fields, text)
-      respond(reply, out)
+      // Operators switch brokers off on these replies, and without a commit nothing shows that they are current.
+      const isProgress = request.kind === 'list-reassignments' || request.kind === 'drain-broker'
+      if (isProgress && records.length === 0) this.#confirm(request, reply, respond, out)
+      else respond(reply, out)
     }, out)
   }
 
@@ -547,7 +555,7 @@ export class Active {
     if (!this.#canDecide) return
     for (const movesOf of [neededMoves, missingReplicas]) {
       this.#commitQuietly(
-        movesOf({ state: this.state, candidates: this.#candidates(true) }, movesMax - this.state.movingCount),
+        movesOf({ state: this.state, candidates: this.#candidates(true) }, movesMax - advancingMoves(this.state)),
         out
       )
     }

@@ -41,6 +41,23 @@ export function neededMoves ({ state, candidates }: MoverContext, count: number)
 }
 
 /**
+ * Returns the number of moves that can advance. A move to a dead broker, or of a partition without a live majority,
+ * copies nothing and may never end, so it must not keep others from starting.
+ */
+export function advancingMoves (state: MetadataState): number {
+  const live = new Set(state.brokers.values().filter(({ fenced }) => !fenced).map(({ member }) => member))
+  const hasMajority = (members: Members): boolean => 2 * members.filter(one => live.has(one)).length > members.length
+  let count = 0
+  for (const { assignment } of state.moving()) {
+    const { adding, origin, replicas } = assignment
+    if (adding.every(one => live.has(one)) && hasMajority(origin ?? replicas) && hasMajority(targetOf(assignment))) {
+      count++
+    }
+  }
+  return count
+}
+
+/**
  * Returns the number of replicas that a broker still holds in any of its data folders, including those being removed.
  */
 export function replicasLeft (nodeId: NodeId, state: MetadataState): number {
