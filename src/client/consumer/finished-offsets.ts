@@ -26,6 +26,7 @@ const listBytesMax = 4000
 const listPattern = /(?:^| )ringmq-done=(\d{1,16}):([\d,]+)$/
 
 export const partitionName = ({ topic, partition }: AssignedPartition): string => `${topic}/${partition}`
+export const finishedListOf = ({ metadata = '' }: NextOffset): string | undefined => listPattern.exec(metadata)?.[2]
 
 export class FinishedOffsets {
   /** The finished ranges of each partition, unsorted. */
@@ -48,10 +49,11 @@ export class FinishedOffsets {
     return this.#ranges.get(partitionName(message))?.some(({ start, end }) => start <= offset && offset < end) === true
   }
 
-  add (message: NextOffset): void {
+  /** @param start  an offset from which there is nothing else to process up to the message */
+  add (message: NextOffset, start = message.offset): void {
     const name = partitionName(message)
     const ranges = this.#ranges.get(name) ?? []
-    ranges.push({ start: message.offset, end: message.offset + 1 })
+    ranges.push({ start, end: message.offset + 1 })
     this.#ranges.set(name, ranges)
   }
 

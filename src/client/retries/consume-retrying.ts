@@ -53,6 +53,7 @@ export async function consumeRetrying (
     policy,
     work,
     concurrency,
+    messagesMax: loop.messagesMax,
     onError: loop.onError,
     names: new Map(names.flatMap(each => [[each.topic, each], [each.retries, each]])),
     marks: new StartMarks(loop.messagesMax),

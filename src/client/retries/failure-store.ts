@@ -2,7 +2,7 @@
  * Stores failed messages and commits the offsets after them in one transaction. On a cluster without transactions the
  * offsets are committed second, so a crash in between stores the messages twice.
  */
-import { partitionName } from '../consumer/finished-offsets.ts'
+import { finishedListOf, partitionName } from '../consumer/finished-offsets.ts'
 import type { RawSend } from '../producer/message-to-send.ts'
 import type { Generation, GroupMember } from '../consumer/group-member.ts'
 import { ProducerWriter } from '../producer/producer-writer.ts'
@@ -18,10 +18,10 @@ export interface Progress {
   next: NextOffset
   readonly failures: Failure[]
   /**
-   * Whether some failed messages are at or beyond the offset `next`. If so, the committed offset does not show whether
-   * they were stored.
+   * Whether some failed messages are at or beyond the offset `next`. If so, only the list of finished messages shows
+   * whether they were stored.
    */
-  hasLaterFailures?: boolean
+  readonly hasLaterFailures: boolean
 }
 
 /**
@@ -109,8 +109,10 @@ async function isCommitted (
   generation: Generation,
   member: GroupMember
 ): Promise<boolean> {
-  const committed = new Map(
-    (await member.offsets(generation)).map(position => [partitionName(position), position.offset])
-  )
-  return next.every(position => (committed.get(partitionName(position)) ?? -1) >= position.offset)
+  const committed = new Map((await member.offsets(generation)).map(position => [partitionName(position), position]))
+  return next.every(position => {
+    const found = committed.get(partitionName(position))
+    if (found?.offset === position.offset) return finishedListOf(found) === finishedListOf(position)
+    return found !== undefined && found.offset > position.offset
+  })
 }

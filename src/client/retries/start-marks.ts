@@ -3,13 +3,14 @@
  * failure, so before processing, the consumer records a start mark in the metadata of the committed offset:
  *
  * ```
- *  starts=1   a consumer has started at this offset once; a commit that makes progress removes the mark
+ *  starts=1   a consumer has started at this offset once; a commit that moves the offset removes the mark
  *  starts=4   three starts made no progress: process one message at a time, and commit `working` before each
  *  working    this message is being processed; a consumer that finds this mark dead-letters the message
  * ```
  *
  * A consumer that stops or hands over its partitions commits their offsets without a mark, so only crashes count.
  */
+import type { AssignedPartition } from '../consumer/assignment.ts'
 import type { Reading } from '../consumer/consumer-loop.ts'
 import { partitionName } from '../consumer/finished-offsets.ts'
 import type { Generation } from '../consumer/group-member.ts'
@@ -32,6 +33,8 @@ export class StartMarks {
   /** The committed offsets at the start of the generation, by partition. */
   #committed: ReadonlyMap<string, NextOffset> = new Map()
   readonly #begun = new Set<string>()
+  /** The start mark that this generation has committed in each partition. */
+  readonly #marks = new Map<string, NextOffset>()
   #oneAtATimeCount = 0
   /**
    * The offset that this process last marked in each partition. The process is still alive, so that message did not
@@ -63,6 +66,7 @@ export class StartMarks {
     if (generation !== this.#generation) {
       this.#committed = new Map((await member.offsets(generation)).map(next => [partitionName(next), next]))
       this.#begun.clear()
+      this.#marks.clear()
       this.#oneAtATimeCount = 0
       this.#generation = generation
     }
@@ -78,11 +82,29 @@ export class StartMarks {
       const isGivenUp = mark === working && offset === message.offset && this.#own.get(name) !== offset
       if (isGivenUp) givenUp.add(message)
       // A crashing message keeps its mark until it is stored as a dead letter.
-      else marks.push(offsets.finished.listedIn(markAt(message, startsPrefix + starts)))
+      else {
+        const started = markAt(message, startsPrefix + starts)
+        this.#marks.set(name, started)
+        marks.push(offsets.finished.listedIn(started))
+      }
       if (isGivenUp || starts > startsMax) this.#oneAtATimeCount = this.#messagesMax
     }
     if (marks.length > 0) await member.commit(generation, marks)
     return givenUp
+  }
+
+  /** Returns `next` with its start mark, unless the offset has moved. The message there may still crash the process. */
+  keptIn (next: NextOffset): NextOffset {
+    const mark = this.#marks.get(partitionName(next))
+    return mark?.offset === next.offset ? mark : next
+  }
+
+  forget (partition: AssignedPartition): void {
+    this.#marks.delete(partitionName(partition))
+  }
+
+  async unmark (message: ConsumedMessage, { generation, member, offsets }: Reading): Promise<void> {
+    await member.commit(generation, [offsets.finished.listedIn(markAt(message, ''))])
   }
 
   async mark (message: ConsumedMessage, { generation, member, offsets }: Reading): Promise<void> {

@@ -162,8 +162,13 @@ t.test('messages are worked on one at a time, and a failure cannot be stored for
     })
     return topics[0]!.partitions[0]!.errorCode === 0
   })
-  let failures = 0
+  let [failures, mark] = [0, '']
+  intercept(t, 'offsetCommit', async ({ topics }, ask) => {
+    mark = topics[0].partitions[0].committedMetadata
+    return await ask()
+  })
   intercept(t, 'txnOffsetCommit', async (_request, ask) => {
+    t.not(mark, 'working', 'the next owner would not take the failure for a crash')
     if (++failures > 4) return await ask()
     throw new BrokerError(ErrorCode.POLICY_VIOLATION)
   })
@@ -172,4 +177,35 @@ t.test('messages are worked on one at a time, and a failure cannot be stored for
   await until(async () => (await deadLettersOf(client)).length === 3)
   await stop()
   t.same(await valuesIn(broker.address, 'orders.billing.dlq'), ['a', 'b', 'c'])
+})
+
+t.test('a failure behind a slow message is stored once, after a refusal and after a lost response', async t => {
+  const broker = await openBroker(t)
+  const client = connect(t, broker)
+  await order(client, ['slow', 'bad'])
+  const marks: string[] = []
+  intercept(t, 'txnOffsetCommit', async ({ topics }, ask) => {
+    if (marks.push(topics[0].partitions[0].committedMetadata) === 1) throw new BrokerError(ErrorCode.POLICY_VIOLATION)
+    return await ask()
+  })
+  let commits = 0
+  intercept(t, 'endTxn', async ({ committed }, ask) => {
+    const response: any = await ask()
+    if (committed && response.errorCode === 0 && ++commits === 1) throw new Error('the response is lost')
+    return response
+  })
+  const slow = Promise.withResolvers<void>()
+  const { seen, stop } = run(t, client, failed, async ({ value }) => {
+    if (String(value) === 'slow') await slow.promise
+    if (String(value) === 'bad') fail()
+  }, 2)
+  t.teardown(() => slow.resolve())
+  await until(() => commits > 0)
+  await order(client, ['last'])
+  await until(() => seen.includes('last/1'))
+  slow.resolve()
+  await stop()
+  t.equal(marks[0], 'starts=1 ringmq-done=0:1,1', 'a crash by the slow message would still count')
+  await until(async () => (await deadLettersOf(client)).length > 0)
+  t.same(await valuesIn(broker.address, 'orders.billing.dlq'), ['bad'])
 })

@@ -170,6 +170,28 @@ t.test('several messages at once, and those with the same key in their order', a
   await t.rejects(client.retryingConsumer(billing).run(() => {}, { concurrency: 0 }), { code: 'INVALID_ARGUMENT' })
 })
 
+t.test('a slow handler holds up only its own key, and neither later batches nor their retries', async t => {
+  const client = connect(t, await openBroker(t))
+  const others = Array.from({ length: 50 }, (_, i) => `order-${i}`)
+  await order(client, ['slow', 'slow', ...others, 'bad'])
+  const slow = Promise.withResolvers<void>()
+  const first = run(t, client, { ...billing, maxMessages: 5 }, async message => {
+    if (String(message.value) === 'slow') await slow.promise
+    failing('slow', 'bad')(message)
+  }, 2)
+  t.teardown(() => slow.resolve())
+  await until(async () => first.seen.includes('bad/3') && (await deadLettersOf(client)).length === 1)
+  t.same(first.seen, ['slow/1', ...others.map(value => `${value}/1`), 'bad/1', 'bad/2', 'bad/3'])
+  const stopped = first.stop()
+  slow.resolve()
+  await stopped
+  await order(client, ['last'])
+  const { seen, stop } = run(t, client, billing, () => {})
+  await until(() => seen.includes('last/1'))
+  await stop()
+  t.same(seen, ['slow/1', 'slow/1', 'last/1'], 'the next consumer gets only what was unfinished')
+})
+
 t.test('with the mode `wait` messages stay in order, and others go on', async t => {
   const broker = await openBroker(t)
   const client = connect(t, broker)

@@ -1,0 +1,171 @@
+/** Commits the progress of a retrying consumer while its handlers run, one commit at a time in each partition. */
+import { systemClock } from '../../base/clock.ts'
+import { InputDeletedError } from '../cluster/topic-ids.ts'
+import type { Reading } from '../consumer/consumer-loop.ts'
+import { isFinal, isOutage, pauseAfter } from '../consumer/failure-policy.ts'
+import { partitionName } from '../consumer/finished-offsets.ts'
+import { isGenerationError } from '../consumer/group-member.ts'
+import { RingMQError } from '../errors/error.ts'
+import type { FailureStore, Progress } from './failure-store.ts'
+import type { PartitionBacklog } from './partition-backlog.ts'
+import type { StartMarks } from './start-marks.ts'
+
+export interface BacklogCommitsOptions {
+  readonly onError: (error: unknown) => void
+  readonly marks: StartMarks
+  readonly store: FailureStore
+}
+
+/** Finished messages are committed after this time at the latest, so that less work is repeated after a crash. */
+const commitMs = 5000
+
+export class BacklogCommits {
+  readonly #reading: Reading
+  readonly #options: BacklogCommitsOptions
+  readonly #onChange: (backlogs: readonly PartitionBacklog[]) => void
+  /** The partitions that have progress to commit. */
+  readonly #moved = new Set<PartitionBacklog>()
+  readonly #retries = new Set<Promise<void>>()
+  #running: Promise<void> | undefined
+  #timer: NodeJS.Timeout | undefined
+  #dueAtMs = Infinity
+  #failure: { readonly error: unknown } | undefined
+
+  /** @param onChange  called after each attempt to commit, with its partitions */
+  constructor (
+    reading: Reading,
+    options: BacklogCommitsOptions,
+    onChange: (backlogs: readonly PartitionBacklog[]) => void
+  ) {
+    this.#reading = reading
+    this.#options = options
+    this.#onChange = onChange
+  }
+
+  get isRunning (): boolean {
+    return this.#running !== undefined
+  }
+
+  /** The error after which nothing more is committed, because that could pass over failures that were not stored. */
+  get failure (): { readonly error: unknown } | undefined {
+    return this.#failure
+  }
+
+  fail (error: unknown): void {
+    this.#failure ??= { error }
+    this.#reading.feed.fail(error)
+  }
+
+  note (backlog: PartitionBacklog): void {
+    this.#moved.add(backlog)
+    if (this.#dueAtMs === Infinity) this.startWithin(commitMs)
+  }
+
+  /** Makes sure that a commit starts within this time. While one is running, `onChange` has to ask again. */
+  startWithin (ms: number): void {
+    if (this.isRunning || this.#moved.size === 0 || this.#reading.over.aborted) return
+    if (ms === 0) return this.#start()
+    const dueAtMs = systemClock.monotonicMs() + ms
+    if (dueAtMs >= this.#dueAtMs) return
+    clearTimeout(this.#timer)
+    this.#dueAtMs = dueAtMs
+    this.#timer = setTimeout(() => this.startWithin(0), ms)
+  }
+
+  /** Commits the progress of all partitions that are not held. It never rejects; see {@link failure}. */
+  async flush (): Promise<void> {
+    await this.#running
+    this.#start()
+    await this.#running
+  }
+
+  /** Commits what is left, after the reading has ended. */
+  async finish (): Promise<void> {
+    await this.flush()
+    await Promise.all(this.#retries)
+    await this.flush()
+    if (this.#failure !== undefined) throw this.#failure.error
+  }
+
+  #start (): void {
+    clearTimeout(this.#timer)
+    this.#dueAtMs = Infinity
+    const backlogs = [...this.#moved].filter(({ isHeld }) => !isHeld)
+    if (backlogs.length === 0 || this.#failure !== undefined) return
+    for (const backlog of backlogs) this.#moved.delete(backlog)
+    this.#running = this.#commit(backlogs).catch(error => this.fail(error)).then(() => {
+      this.#running = undefined
+      this.#changed(backlogs)
+    })
+  }
+
+  #changed (backlogs: readonly PartitionBacklog[]): void {
+    this.startWithin(commitMs)
+    this.#onChange(backlogs)
+  }
+
+  /** Stores the failures and commits the offsets. If that fails, the partitions are held until a retry succeeds. */
+  async #commit (backlogs: readonly PartitionBacklog[]): Promise<void> {
+    const { over, generation, member, offsets } = this.#reading
+    const { store, marks } = this.#options
+    const isEnding = over.aborted
+    const progress = backlogs.map(backlog => backlog.settle(isEnding))
+    for (const each of progress) each.next = offsets.finished.listedIn(marks.keptIn(each.next))
+    try {
+      await store.store(progress, generation, member)
+    } catch (error) {
+      // A list of finished messages that is cut off would not show whether the failures were stored after all.
+      if (!this.#mayStoreLater(error) || (isEnding && progress.some(each => each.hasLaterFailures))) throw error
+      // Retry each partition separately, so that one whose messages cannot be stored does not hold up the others.
+      if (over.aborted) await Promise.all(progress.map(async each => await this.#storeLater(each)))
+      else for (const [i, backlog] of backlogs.entries()) this.#hold(backlog, progress[i]!)
+    }
+  }
+
+  #hold (backlog: PartitionBacklog, progress: Progress): void {
+    backlog.isHeld = true
+    const retry = this.#storeLater(progress).then(() => {
+      backlog.isHeld = false
+      this.#retries.delete(retry)
+      this.#changed([backlog])
+    }, error => this.#reading.feed.fail(error))
+    this.#retries.add(retry)
+  }
+
+  /**
+   * Whether to try again after storing failed messages and offsets went wrong. Once the consumer is about to stop,
+   * rejoin, pause or seek, it retries only during an outage, because other members may be waiting for the partitions.
+   */
+  #mayStoreLater (error: unknown): boolean {
+    const { over, offsets } = this.#reading
+    return !endsReading(error) && (!over.aborted || (isOutage(error) && !offsets.giveUp.aborted))
+  }
+
+  async #storeLater (progress: Progress): Promise<void> {
+    const { over, offsets, generation, member } = this.#reading
+    for (let failures = 1;; failures++) {
+      try {
+        return await this.#options.store.store([progress], generation, member, true)
+      } catch (error) {
+        if (!this.#mayStoreLater(error)) throw error
+        this.#options.onError(heldUp(error, progress))
+      }
+      await pauseAfter(failures, over.aborted ? offsets.giveUp : over)
+    }
+  }
+}
+
+/** Whether the error means that this progress can never be stored. */
+const endsReading = (error: unknown): boolean =>
+  isGenerationError(error) || isFinal(error) || error instanceof InputDeletedError
+
+function heldUp (error: unknown, { next, failures }: Progress): unknown {
+  if (!(error instanceof RingMQError) || failures.length === 0) return error
+  return new RingMQError(
+    error.code,
+    `the failed messages of ${
+      partitionName(next)
+    } cannot be stored, so the partition is paused until they are: ${error.message}`,
+    { canRetry: true, cause: error }
+  )
+}

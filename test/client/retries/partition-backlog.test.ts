@@ -1,0 +1,23 @@
+/** Checks that a commit describes exactly the settled messages, whatever order they finish in. */
+import t from 'tap'
+import { FinishedOffsets } from '../../../src/client/consumer/finished-offsets.ts'
+import { PartitionBacklog } from '../../../src/client/retries/partition-backlog.ts'
+
+t.test('the next owner gets exactly the messages that are left', async t => {
+  const partition = { topic: 'orders', partition: 0 }
+  const finished = new FinishedOffsets()
+  const backlog = new PartitionBacklog(partition, finished)
+  const all = Array.from(
+    { length: 2000 },
+    (_, i) => backlog.add({ ...partition, offset: i * 1000, timestamp: 0, key: null, value: null, headers: {} }, false)
+  )
+  backlog.end = 2_000_000
+  for (const step of [13, 11, 7, 5, 3, 2, 1]) {
+    for (const [i, taken] of all.entries()) taken.isDone ||= (i + 1) % step === 0
+    const next = finished.listedIn(backlog.settle(false).next)
+    const listed = new FinishedOffsets([next])
+    const redelivered = all.filter(({ message }) => message.offset >= next.offset && !listed.has(message))
+    t.equal(redelivered.map(({ start }) => start).join(), backlog.messages.map(({ start }) => start).join())
+  }
+  t.equal(backlog.messages.length, 0)
+})
