@@ -5,16 +5,16 @@
  *
  * These rejections must be correct, but a leader that was deposed without noticing does not know what the log holds.
  * The leader therefore confirms its leadership with a majority first (Raft's ReadIndex). A rejection sent after that
- * was correct when the request arrived.
+ * was correct when the request arrived. A request for an end offset that must not be stale waits here as well.
  */
 import type { Outbox } from '../../runtime/actor.ts'
 import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
 import type { Replica } from '../../replica/replica.ts'
-import type { Append, EpochEnd, Fetch } from './messages.ts'
+import type { Append, EpochEnd, Fetch, ListOffset } from './messages.ts'
 
 /** A rejected append without its records, whose bytes are valid only while the request is being received. */
 export type RejectedAppend = Pick<Append, 'kind' | 'replyTo' | 'correlation'>
-export type Rejected = Fetch | EpochEnd | RejectedAppend
+export type Rejected = Fetch | EpochEnd | ListOffset | RejectedAppend
 /**
  * @param confirmed  this replica is the only one, or a majority has confirmed its leadership since the request arrived
  */
@@ -45,7 +45,8 @@ export class ConfirmedRejections {
   reject (rejected: Rejected, out: Outbox): void {
     const { isAlone, role, established } = this.#replica
     if (isAlone || role !== 'leader' || !established || this.#waiting.isFull()) this.#respond(rejected, isAlone, out)
-    else this.#waiting.add(rejected, out)
+    // A single voter confirms itself, and may get no response from its learners.
+    else if (this.#waiting.add(rejected, out) <= this.#replica.confirmedRound) this.advanced(out)
   }
 
   remove (replyTo: number, correlation: number): void {

@@ -6,7 +6,7 @@ import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { ConfirmedRejections } from './confirmed-rejections.ts'
 import { FetchWaiters } from './fetch-waiters.ts'
-import type { EpochEnd, Fetch, Unwatch } from './messages.ts'
+import type { EpochEnd, Fetch, ListOffset, Unwatch } from './messages.ts'
 import type { Reads } from './reads.ts'
 
 /** The maximum number of fetches that wait at one partition, per isolation level. */
@@ -43,6 +43,11 @@ export class Fetches {
     else this.#reads.epochEnd(request, out)
   }
 
+  listOffset (request: ListOffset, out: Outbox): void {
+    if (request.confirmsLeader === true) this.#rejections.reject(request, out)
+    else this.#reads.listOffset(request, out)
+  }
+
   unwatch ({ replyTo, correlation }: Unwatch): void {
     this.#watching.remove(replyTo, correlation)
     this.#watchingStable.remove(replyTo, correlation)
@@ -64,8 +69,9 @@ export class Fetches {
   }
 
   /** @param confirmed  leadership is confirmed, so the requested offset or epoch does not exist */
-  respondRejected (rejected: Fetch | EpochEnd, confirmed: boolean, out: Outbox): void {
+  respondRejected (rejected: Fetch | EpochEnd | ListOffset, confirmed: boolean, out: Outbox): void {
     if (rejected.kind === 'fetch') this.#reads.respondToFetch(rejected, out, confirmed)
+    else if (rejected.kind === 'list-offset') this.#reads.listOffset(rejected, out, !confirmed)
     else this.#reads.epochEnd(rejected, out, confirmed)
   }
 }

@@ -14,7 +14,8 @@ export const remoteOffsetKinds: RemoteKinds = new Map([
       timestamp: integerOf(offsetQuery.earliest, offsetQuery.latest),
       leaderEpoch: integerOf(-1),
       committedOnly: optional(isBoolean),
-      visibleOnly: optional(isBoolean)
+      visibleOnly: optional(isBoolean),
+      confirmsLeader: optional(isBoolean)
     }, 'listed-offset')
   ],
   [

@@ -1,7 +1,5 @@
 /** Parses the positions that users give in flags: partitions, offsets, times, and message counts before the end. */
-import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { Cluster, OffsetRange, TopicInfo } from '../../client/cluster/cluster.ts'
-import { retrying } from '../../client/deadlines.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { parseMoment, reject } from '../terminal/times.ts'
 
@@ -53,11 +51,7 @@ export async function offsetsFrom (
   ranges: ReadonlyMap<number, OffsetRange>,
   ms: number
 ): Promise<Map<number, number>> {
-  const found = await retrying(
-    cluster.timeoutMs,
-    async () => await cluster.offsetsAt((await cluster.topics([topic]))[0]!, [...ranges.keys()], ms),
-    error => error instanceof BrokerError && error.canRetry && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION'
-  )
+  const found = await cluster.askLeaders(topic, async info => await cluster.offsetsAt(info, [...ranges.keys()], ms))
   return new Map(Array.from(ranges, ([partition, { start, end }]) => {
     const offset = found.get(partition) ?? -1
     return [partition, offset < 0 ? end : Math.min(Math.max(offset, start), end)]

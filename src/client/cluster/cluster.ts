@@ -12,7 +12,7 @@ import { metadata } from '../../protocol/apis/metadata.ts'
 import { BrokerError, check, checkTopic, topicError } from '../errors/broker-error.ts'
 import { Connection, defaultClientId, type TimeLimits } from './connection.ts'
 import { AccessError } from '../errors/access-error.ts'
-import { ClosedError } from '../errors/connection-error.ts'
+import { ClosedError, ConnectionError } from '../errors/connection-error.ts'
 import { retrying } from '../deadlines.ts'
 import { type Isolation, isolationLevels } from './isolation.ts'
 import { ClientSecurity } from '../security/client-security.ts'
@@ -397,24 +397,41 @@ export class Cluster {
     choose: (topic: TopicInfo) => readonly number[],
     isolation?: Isolation
   ): Promise<{ topic: TopicInfo, offsets: Map<number, OffsetRange> }> {
-    return await retrying(this.timeoutMs, async () => {
-      const topic = (await this.topics([name]))[0]!
-      return { topic, offsets: await this.offsets(topic, choose(topic), isolation) }
-    }, error => error instanceof BrokerError && error.canRetry && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION')
+    return await this.askLeaders(name, async topic => ({
+      topic,
+      offsets: await this.offsets(topic, choose(topic), isolation)
+    }))
+  }
+
+  /**
+   * Calls `ask` with a topic's current metadata, and again until the timeout if a leader moves or dies. A cluster that
+   * has never responded fails the call at once.
+   */
+  async askLeaders<T> (name: string, ask: (topic: TopicInfo) => Promise<T>): Promise<T> {
+    return await retrying(
+      this.timeoutMs,
+      async inTime => await inTime(ask((await inTime(this.topics([name])))[0]!)),
+      error =>
+        error instanceof BrokerError
+          ? error.canRetry && error.code !== 'UNKNOWN_TOPIC_OR_PARTITION'
+          : error instanceof ConnectionError && this.brokerCount > 0
+    )
   }
 
   /**
    * Returns the start offset and the exclusive end offset of each partition. With `read-committed` the end is the last
    * stable offset.
+   * @param confirmsLeader  see {@link offsetsAt}
    */
   async offsets (
     topic: TopicInfo,
     partitions: readonly number[],
-    isolation?: Isolation
+    isolation?: Isolation,
+    confirmsLeader = false
   ): Promise<Map<number, OffsetRange>> {
     const [starts, ends] = [
       await this.offsetsAt(topic, partitions, -2),
-      await this.offsetsAt(topic, partitions, -1, isolation)
+      await this.offsetsAt(topic, partitions, -1, isolation, confirmsLeader)
     ]
     return new Map(partitions.map(index => [index, { start: starts.get(index) ?? 0, end: ends.get(index) ?? 0 }]))
   }
@@ -422,12 +439,14 @@ export class Cluster {
   /**
    * Returns the offset of each partition's first record at or after `timestamp`, or -1 if there is no such record.
    * @param timestamp  milliseconds since 1970, or -1 for the end offset, or -2 for the start offset
+   * @param confirmsLeader  whether each leader must first make sure that it has no successor
    */
   async offsetsAt (
     topic: TopicInfo,
     partitions: readonly number[],
     timestamp: number,
-    isolation: Isolation = 'read-uncommitted'
+    isolation: Isolation = 'read-uncommitted',
+    confirmsLeader = false
   ): Promise<Map<number, number>> {
     const found = new Map<number, number>()
     for (const [node, indexes] of Map.groupBy(partitions, index => topic.partitions[index]?.leader ?? -1)) {
@@ -435,6 +454,7 @@ export class Cluster {
         const requested = indexes.slice(at, at + offsetsAtOnce).map(index => ({ index, timestamp }))
         const response = await (await this.to(node)).request(listOffsets, 6, {
           isolationLevel: isolationLevels[isolation],
+          confirmsLeader,
           topics: [{ name: topic.name, partitions: requested }]
         })
         for (const partition of response.topics.flatMap(({ partitions }) => partitions)) {

@@ -47,12 +47,13 @@ const tombstoneMsMin = 2000
 /**
  * Returns a topic and the current offset range of each partition. The ends are high watermarks, because the last stable
  * offset could miss committed messages: they can follow an open transaction, and a committed transaction looks open
- * until its marker arrives.
+ * until its marker arrives. Leaders confirm their role first, because one that is cut off lacks its successor's writes.
  */
 export async function findExtent (cluster: Cluster, name: string): Promise<TopicExtent> {
   return await retrying(cluster.timeoutMs, async inTime => {
     const topic = (await inTime(cluster.topics([name])))[0]!
-    return { topic, offsets: await inTime(cluster.offsets(topic, topic.partitions.map(({ index }) => index))) }
+    const partitions = topic.partitions.map(({ index }) => index)
+    return { topic, offsets: await inTime(cluster.offsets(topic, partitions, 'read-uncommitted', true)) }
   }, isOutage)
 }
 

@@ -2,9 +2,11 @@
  * Finds the offset for a timestamp. Negative timestamps are special: -1 the end of the log, -2 its start, -3 (from
  * version 7) the record with the largest timestamp, -4 (8) the local start, -5 (9) the last tiered offset, -6 (11) the
  * first offset that is not yet tiered.
+ *
+ * With RingMQ's own field `confirmsLeader`, a leader responds only after a majority has confirmed that it still leads.
  */
 import { defineApi } from '../api.ts'
-import { array, int8, int16, int32, int64, saturatedInt64, string } from '../schema.ts'
+import { array, bool, int8, int16, int32, int64, saturatedInt64, string } from '../schema.ts'
 
 export const listOffsets = defineApi({
   key: 2,
@@ -22,7 +24,8 @@ export const listOffsets = defineApi({
         timestamp: saturatedInt64()
       })
     }),
-    timeoutMs: int32().since(10).or(0)
+    timeoutMs: int32().since(10).or(0),
+    confirmsLeader: bool().since(6).or(false).tagged(10000)
   },
   response: {
     throttleTimeMs: int32().since(2).or(0),

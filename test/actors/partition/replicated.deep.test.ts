@@ -622,6 +622,15 @@ t.test("beyond the log's end: a leader says so once others confirm that it leads
   await done(cluster)
 })
 
+t.test('a leader that is cut off gives no confirmed end offset', async t => {
+  const { cluster, leader } = await setUp()
+  const query = { kind: 'list-offset', timestamp: offsetQuery.latest, leaderEpoch: -1, confirmsLeader: true } as const
+  t.match(await cluster.call(leader, query), { errorCode: ErrorCode.NONE })
+  cutOff(cluster, leader)
+  t.match(await cluster.call(leader, query), { errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER, offset: -1 })
+  await done(cluster)
+})
+
 t.test('a producer goes on with the successor: the deposed leader, which misses a batch of it, does not call the next one out of order', async t => {
   const { cluster, leader, one, other } = await setUp()
   const batch = { producerId: 7, producerEpoch: 0, baseSequence: 0 }

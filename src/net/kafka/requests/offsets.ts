@@ -35,7 +35,7 @@ const boundaries: readonly number[] = [offsetQuery.latest, offsetQuery.earliest,
 /** Returns the offset of a timestamp, of the start or of the end in each partition. */
 export function handleListOffsets (
   exchange: Exchange,
-  { topics, isolationLevel }: RequestOf<typeof listOffsets>,
+  { topics, isolationLevel, confirmsLeader }: RequestOf<typeof listOffsets>,
   context: RequestContext
 ): boolean {
   askPartitions(exchange, context, {
@@ -48,7 +48,8 @@ export function handleListOffsets (
       kind: 'list-offset',
       timestamp: timestamp === -6 ? offsetQuery.latestTiered : timestamp,
       leaderEpoch: currentLeaderEpoch,
-      committedOnly: isolationLevel === 1
+      committedOnly: isolationLevel === 1,
+      confirmsLeader
     }),
     emptyResult: ({ index }) => ({
       index,
