@@ -1,5 +1,5 @@
 /**
- * Produce and Fetch requests, with record batches as opaque bytes. Both identify topics by name, unless a fetch is
+ * Produce and Fetch requests, with record batches as opaque bytes. Both identify topics by name, unless they are
  * given topic ids.
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
@@ -11,7 +11,7 @@ import type { Connection } from './connection.ts'
 import { type Isolation, isolationLevels } from './isolation.ts'
 import type { TopicIds } from './topic-ids.ts'
 
-const produceVersion = 9
+const produceVersions = { byName: 9, byId: 13 }
 const fetchVersions = { byName: 12, byId: 13 }
 
 export interface ProduceResult {
@@ -32,6 +32,8 @@ export interface ProduceOptions {
   readonly transactionalId?: string | undefined
   /** The Produce version. From version 12 on, a partition joins the transaction implicitly with its first batch. */
   readonly version?: number
+  /** The expected topic id, which makes the broker reject the batch for a recreated topic. */
+  readonly topicId?: string | undefined
   readonly countsDuplicates?: boolean
 }
 
@@ -41,14 +43,14 @@ export async function produceBatch (
   options: ProduceOptions,
   batch: Uint8Array
 ): Promise<ProduceResult | undefined> {
-  const { topic, partition, acks, timeoutMs, transactionalId, version = produceVersion, countsDuplicates = false } =
-    options
+  const { topic, partition, acks, timeoutMs, transactionalId, topicId = zeroUuid, countsDuplicates = false } = options
+  const { version = topicId === zeroUuid ? produceVersions.byName : produceVersions.byId } = options
   const request = {
     transactionalId: transactionalId ?? null,
     acks,
     timeoutMs,
     countsDuplicates,
-    topics: [{ name: topic, partitions: [{ index: partition, records: batch }] }]
+    topics: [{ name: topic, topicId, partitions: [{ index: partition, records: batch }] }]
   }
   if (acks === 0) return await connection.tell(produce, version, request) as undefined
   return (await connection.request(produce, version, request)).topics[0]?.partitions[0]

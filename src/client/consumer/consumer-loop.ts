@@ -18,6 +18,7 @@ import type { TopicInfo } from '../cluster/cluster.ts'
 import { retrying } from '../deadlines.ts'
 import { EventLoopTurns } from './event-loop-turns.ts'
 import { partitionName } from './finished-offsets.ts'
+import { firstCountIn } from './first-partitions.ts'
 import { type Generation, GroupMember, type GroupMemberOptions, isGenerationError } from './group-member.ts'
 import type { Isolation } from '../cluster/isolation.ts'
 import { findOffsets } from '../reader/find-offsets.ts'
@@ -150,6 +151,7 @@ export class ConsumerLoop {
   /** Consumes during one generation, and resolves when the member has to rejoin or stop. */
   async #serve (generation: Generation): Promise<void> {
     const { stop } = this.#signals
+    this.#options.control.recreated.learn(generation.topicIds)
     const until = AbortSignal.any([generation.over, stop])
     const offsets = new AssignmentOffsets(
       this.#member,
@@ -162,7 +164,8 @@ export class ConsumerLoop {
         try {
           const present = await untilAborted(this.#presentIds(generation), until)
           if (present === undefined || hasNewTopic(generation, present)) return
-          await this.#read(generation, offsets, present, until)
+          if (this.#options.start === 'latest') await untilAborted(this.#findFirstCounts(generation, present), until)
+          if (!until.aborted) await this.#read(generation, offsets, until)
         } catch (error) {
           if (error instanceof FinalFailure) throw error.error
           offsets.rewind()
@@ -183,18 +186,32 @@ export class ConsumerLoop {
     )
   }
 
-  /** Reads from the committed offsets on. @param present  the ids of the assigned topics that still exist */
-  async #read (
-    generation: Generation,
-    offsets: AssignmentOffsets,
-    present: TopicIds,
-    until: AbortSignal
-  ): Promise<void> {
-    const { isolation, messagesMax, onError } = this.#options
+  /**
+   * Finds out how many partitions of each topic start at their end.
+   * @param present  the ids of the assigned topics that still exist
+   */
+  async #findFirstCounts (generation: Generation, present: TopicIds): Promise<void> {
+    const { wholeTopics = [] } = this.#options
+    const topics = generation.topics.map(({ topic }) => {
+      const known = this.#known.get(topic)!
+      const isWhole = wholeTopics.includes(topic) || present.get(topic) !== idOf(known)
+      return { topic, partitions: isWhole ? [] : known.partitions.map(({ index }) => index) }
+    })
+    const committed = await this.#member.offsets({ ...generation, topics }, false)
+    const { firstCounts } = generation
+    for (const { topic, partitions } of topics) firstCounts.set(topic, partitions.length)
+    for (const next of committed) {
+      firstCounts.set(next.topic, Math.min(firstCounts.get(next.topic)!, firstCountIn(next)))
+    }
+  }
+
+  /** Reads from the committed offsets on. */
+  async #read (generation: Generation, offsets: AssignmentOffsets, until: AbortSignal): Promise<void> {
+    const { isolation, messagesMax, onError, control } = this.#options
     const { expired } = this.#signals
     await untilAborted(this.#assign(generation, offsets), expired)
     await this.#seek(generation, offsets)
-    const starts = until.aborted ? undefined : await untilAborted(this.#starts(generation, offsets, present), until)
+    const starts = until.aborted ? undefined : await untilAborted(this.#starts(generation, offsets), until)
     if (starts === undefined) return
     // Fetches get their own connections, so that long polls do not block other requests.
     const cluster = this.#router.cluster.apart(fetchTimeoutMs)
@@ -229,6 +246,7 @@ export class ConsumerLoop {
         if (this.#turns.isDue()) await this.#turns.next()
         const batch = await feed.take(work.messagesMax ?? messagesMax, over)
         if (batch === undefined || over.aborted) break
+        control.recreated.reach(batch.next)
         await work.process(batch)
         this.#failurePolicy.succeeded()
       }
@@ -292,17 +310,13 @@ export class ConsumerLoop {
     control.forget(control.seeksIn(partitionsOf(assignment.generation.topics)))
   }
 
-  async #starts (generation: Generation, offsets: AssignmentOffsets, present: TopicIds): Promise<PartitionStart[]> {
+  async #starts (generation: Generation, offsets: AssignmentOffsets): Promise<PartitionStart[]> {
     const committed = await offsets.load()
-    const { start, wholeTopics = [] } = this.#options
+    this.#options.control.recreated.reach(committed.values())
     const partitions = partitionsOf(generation.topics)
-    const isWhole = ({ topic, partition }: AssignedPartition): boolean => {
-      const known = this.#known.get(topic)!
-      return wholeTopics.includes(topic) || present.get(topic) !== idOf(known) || partition >= known.partitions.length
-    }
-    const atEnd = start === 'earliest'
-      ? []
-      : partitions.filter(one => !committed.has(partitionName(one)) && !isWhole(one))
+    const atEnd = partitions.filter(one =>
+      !committed.has(partitionName(one)) && one.partition < (generation.firstCounts.get(one.topic) ?? 0)
+    )
     if (atEnd.length > 0) {
       // Commit the starting point. Otherwise the next owner would start at a later end offset and miss the messages in
       // between.

@@ -5,7 +5,7 @@ import type { BeginWork } from './consumer-loop.ts'
 import { checkCall, type ConsumerOptions, loopOptions, requireWhole } from './consumer-options.ts'
 import type { Runs } from '../runs.ts'
 import { Deserializer } from './deserializers.ts'
-import { invalidArgument } from '../errors/error.ts'
+import { invalidArgument, RingMQError } from '../errors/error.ts'
 import { GroupConsumer } from './group-consumer.ts'
 import { iterate } from '../reader/iterate.ts'
 import type { ConsumedMessage } from './consumed-message.ts'
@@ -143,7 +143,8 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
   }
 
   /**
-   * Commits the group's offset in a partition, regardless of the `commit` option.
+   * Commits the group's offset in a partition, regardless of the `commit` option. If the topic was recreated while this
+   * consumer ran, an offset that it has not reached in the new topic is dropped and reported to `onError`.
    *
    * @param offset  the offset of the next message to process, which is the last processed offset plus 1
    * @throws RingMQError  NOT_ASSIGNED if the partition now belongs to another consumer, which starts at the last commit
@@ -152,7 +153,12 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
    */
   async commitOffset (topic: string, partition: number, offset: number): Promise<void> {
     requireWhole('offset', offset, 0)
-    await this.assignmentOf(topic, partition).offsets.commit([{ topic, partition, offset }])
+    const { offsets } = this.assignmentOf(topic, partition)
+    const next = { topic, partition, offset }
+    if (!this.options.control.recreated.isOld(next)) return await offsets.commit([next])
+    const message = `offset ${offset} was not committed, because topic ${topic} was deleted and recreated, ` +
+      `and this consumer has not read that far in its new partition ${partition}`
+    this.options.onError(new RingMQError('UNKNOWN_TOPIC_ID', message))
   }
 
   #batchSize (): BatchSize {

@@ -31,6 +31,7 @@ import { Coordinator, coordinatorOf } from '../cluster/coordinator.ts'
 import { isRetriable, retrying } from '../deadlines.ts'
 import { GroupSession, type MemberName, type SessionOptions, type Watched } from './group-session.ts'
 import { assignors } from './assignors.ts'
+import { withFirstCounts } from './first-partitions.ts'
 import { warnOnce } from '../warnings.ts'
 import { untilAborted } from '../timers.ts'
 import { deletedTopics, idsOf, type TopicIds, topicsOf } from '../cluster/topic-ids.ts'
@@ -49,6 +50,8 @@ export interface Generation extends MemberName {
   readonly topics: readonly AssignedTopic[]
   /** The topic ids at the start of the generation. All offsets of the generation belong to these topics. */
   readonly topicIds: TopicIds
+  /** The counts that commits carry, by topic, which the consumer fills in; see `first-partitions.ts`. */
+  readonly firstCounts: Map<string, number>
   /** Aborted as soon as the member has to rejoin. */
   readonly over: AbortSignal
   /** Aborted when the group has moved on without this member, and so rejects its commits. */
@@ -109,7 +112,7 @@ export class GroupMember {
         const { generation, topics, topicIds, watched } = joined
         const name = { group, memberId: this.#memberId, instanceId: instanceId ?? undefined, generation }
         const { over, lost } = this.#session = new GroupSession(this.#cluster, name, watched, this.#options)
-        return { ...name, topics, topicIds, over, lost }
+        return { ...name, topics, topicIds, firstCounts: new Map(), over, lost }
       } catch (error) {
         if (stop.aborted) break
         if (
@@ -242,15 +245,15 @@ export class GroupMember {
     const assigned = assign(subscribers, new Map(topics.map(({ name, partitions }) => [name, partitions.length])))
     return {
       assignments: Array.from(assigned, ([memberId, topics]) => ({ memberId, assignment: assignmentBytes(topics) })),
-      watched: { topics: names, partitionCount: topics.flatMap(({ partitions }) => partitions).length }
+      watched: { names, topics }
     }
   }
 
   /**
-   * Returns the committed offsets, after waiting for transactional commits in progress. Partitions without an offset
-   * are left out.
+   * Returns the committed offsets. Partitions without an offset are left out.
+   * @param requireStable  whether to wait for transactional commits in progress
    */
-  async offsets ({ topics, topicIds }: Generation): Promise<NextOffset[]> {
+  async offsets ({ topics, topicIds }: Generation, requireStable = true): Promise<NextOffset[]> {
     const requested = topics.map(({ topic: name, partitions: partitionIndexes }) => ({ name, partitionIndexes }))
     return await this.#coordinator.request(async connection => {
       // OffsetFetch names topics without ids, so a coordinator with stale metadata would return the offsets of a
@@ -259,7 +262,7 @@ export class GroupMember {
       const response = await connection.request(offsetFetch, 7, {
         groupId: this.#options.group,
         topics: requested,
-        requireStable: true
+        requireStable
       })
       this.#check(response.errorCode)
       return response.topics.flatMap(({ name: topic, partitions }) =>
@@ -276,10 +279,10 @@ export class GroupMember {
    * @throws BrokerError  an error that satisfies {@link isGenerationError} if the member has lost its partitions
    */
   async commit (
-    { group: groupId, memberId, instanceId, generation, topicIds }: Generation,
+    { group: groupId, memberId, instanceId, generation, topicIds, firstCounts }: Generation,
     offsets: readonly NextOffset[]
   ): Promise<void> {
-    let topics = byTopic(offsets, committedPartition)
+    let topics = byTopic(withFirstCounts(offsets, firstCounts), committedPartition)
       .filter(({ name }) => topicIds.has(name))
       .map(topic => ({ ...topic, topicId: topicIds.get(topic.name)! }))
     let attempts = 0

@@ -3,15 +3,16 @@ import { systemClock } from '../../base/clock.ts'
 import { heartbeat } from '../../protocol/apis/heartbeat.ts'
 import { isShutOut } from '../errors/access-error.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
-import type { Cluster } from '../cluster/cluster.ts'
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
 import { Coordinator } from '../cluster/coordinator.ts'
 import { RingMQError } from '../errors/error.ts'
 import { sleep } from '../timers.ts'
 
-/** The topics that the group leader has assigned. The leader rejoins when their partition count changes. */
+/** The topics that the group leader has assigned. The leader rejoins when one is recreated or grows. */
 export interface Watched {
-  readonly topics: readonly string[]
-  readonly partitionCount: number
+  readonly names: readonly string[]
+  /** Those that existed at the assignment. */
+  readonly topics: readonly TopicInfo[]
 }
 
 export interface MemberName {
@@ -40,6 +41,11 @@ const intervalMsMax = 3000
 const attemptsASession = 3
 /** How often the group leader checks whether partitions were added. */
 const growthCheckMs = 30_000
+/** How often it checks while a topic is missing, which no member fetches from and so none would see return. */
+const absenceCheckMs = 1000
+
+const shapeOf = (topics: readonly TopicInfo[]): string =>
+  topics.map(({ id, partitions }) => `${id}/${partitions.length}`).sort().join()
 
 export class GroupSession {
   readonly #cluster: Cluster
@@ -136,12 +142,10 @@ export class GroupSession {
     }
   }
 
-  async #watch ({ topics: names, partitionCount }: Watched): Promise<void> {
-    while (await this.#lasts(growthCheckMs)) {
+  async #watch ({ names, topics: assigned }: Watched): Promise<void> {
+    while (await this.#lasts(assigned.length < names.length ? absenceCheckMs : growthCheckMs)) {
       const topics = await this.#cluster.existingTopics(names).catch(() => undefined)
-      if (topics !== undefined && topics.flatMap(({ partitions }) => partitions).length !== partitionCount) {
-        this.#over.abort()
-      }
+      if (topics !== undefined && shapeOf(topics) !== shapeOf(assigned)) this.#over.abort()
     }
   }
 

@@ -2,6 +2,7 @@
 import type { AssignedPartition } from './assignment.ts'
 import { partitionName } from './finished-offsets.ts'
 import type { NextOffset } from './consumed-message.ts'
+import { RecreatedTopics } from './recreated-topics.ts'
 
 export class PartitionControl {
   /**
@@ -11,6 +12,7 @@ export class PartitionControl {
   /** Maps a topic, such as a retry topic, to the topic that it is paused and resumed together with. */
   readonly #followed = new Map<string, string>()
   readonly #seeks = new Map<string, NextOffset>()
+  readonly recreated = new RecreatedTopics()
   /** Called after each change. */
   readonly listeners = new Set<() => void>()
 
@@ -35,6 +37,7 @@ export class PartitionControl {
   }
 
   seek (next: NextOffset): void {
+    this.recreated.reach([next])
     this.#seeks.set(partitionName(next), next)
     for (const listener of this.listeners) listener()
   }

@@ -6,9 +6,11 @@
  * to a hash, because a producer that reaches the controller could give the same group another partition.
  *
  * After an operator has released the slots, partitions reject batches that name the cached generation. All messages of
- * the topic then wait until none is in flight, and the rejected ones are routed again ahead of the later ones.
+ * the topic then wait until none is in flight, and the rejected ones are routed again ahead of the later ones. The
+ * same happens when the topic was recreated, which shows because batches name the topic by its id.
  */
 import { systemClock } from '../../base/clock.ts'
+import { ErrorCode } from '../../base/domain/error-code.ts'
 import { slotCount, slotOf, slotPartitionsMax } from '../../base/domain/message-slots.ts'
 import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
 import type { Connection } from '../cluster/connection.ts'
@@ -104,7 +106,23 @@ export class GroupSlots {
 
   /** Returns the generation that the topic's batches must name. It does not change while a call is in flight. */
   generationOf (topic: string): number {
-    return this.#topics.get(topic)?.generation ?? 0
+    return this.#current(topic)?.generation ?? 0
+  }
+
+  /** Returns the topic id that batches must name. It does not change while a call is in flight either. */
+  routedId (topic: string): string | undefined {
+    return this.#current(topic)?.id?.replaceAll('-', '')
+  }
+
+  /** @throws BrokerError  the error of released slots if the topic was recreated, so that messages are routed again */
+  #current (topic: string): TopicSlots | undefined {
+    const slots = this.#topics.get(topic)
+    if (slots === undefined || !this.#isReplaced(slots)) return slots
+    throw new BrokerError(ErrorCode.STALE_MEMBER_EPOCH, `topic ${topic} was deleted and recreated`, false)
+  }
+
+  #isReplaced ({ name, id }: TopicSlots): boolean {
+    return id !== undefined && (this.#router.get(name)?.id ?? id) !== id
   }
 
   /** Counts a call whose messages have just got their partitions, until {@link leave}. */
@@ -147,6 +165,7 @@ export class GroupSlots {
       const canRetry = (error: unknown): boolean =>
         isRetriable(error) && (outage !== undefined || !lacksController(error))
       const { id, generation, partitions } = await this.#partitionsOf(slots, requested, canRetry, outage)
+      if (slots.id !== id && slots.inFlight > 0) this.outdate(slots)
       if (slots.cache === 'stale' || (slots.id === id && generation < slots.generation)) {
         slots.toRequest.push(...requested)
         return this.#requestSoon(slots)
@@ -195,7 +214,7 @@ export class GroupSlots {
   }
 
   async #partitionsOf (
-    { name, generation: generationMin }: TopicSlots,
+    { name, id: cachedId, generation: generationMin }: TopicSlots,
     slots: readonly number[],
     canRetry: (error: unknown) => boolean,
     outage?: Outage
@@ -210,7 +229,7 @@ export class GroupSlots {
           await inTime(this.#router.findFor('Write', name, true))
         isAgain = true
         const connection = await inTime(this.#connect())
-        const request = { topicId: id.replaceAll('-', ''), slots, generationMin }
+        const request = { topicId: id.replaceAll('-', ''), slots, generationMin: id === cachedId ? generationMin : 0 }
         const { errorCode, errorMessage, generation, partitions } = await inTime(
           requestExtension(connection, orderedSlots, request, orderedMessages)
         )
@@ -223,18 +242,20 @@ export class GroupSlots {
   }
 
   #of (name: string): TopicSlots {
-    const id = this.#router.get(name)?.id
     const known = this.#topics.get(name)
-    if (
-      known !== undefined && (id === undefined || known.id === undefined || known.id === id || known.waiting.size > 0)
-    ) return known
-    if (known === undefined && this.#topics.size >= topicsMax) {
+    if (known !== undefined) {
+      if (!this.#isReplaced(known)) return known
+      if (known.inFlight > 0) this.outdate(known)
+      else known.partitions.fill(unknown)
+      return known
+    }
+    if (this.#topics.size >= topicsMax) {
       const idle = this.#topics.entries().find(([, { waiting, inFlight }]) => waiting.size + inFlight === 0)
       if (idle !== undefined) this.#topics.delete(idle[0])
     }
     const slots: TopicSlots = {
       name,
-      id,
+      id: undefined,
       partitions: new Uint16Array(slotCount).fill(unknown),
       waiting: new Map(),
       toRequest: [],

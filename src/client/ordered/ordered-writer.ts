@@ -27,7 +27,8 @@ export class OrderedWriter {
     this.#admission = admission
     const slots = this.#slots = new GroupSlots(router)
     const mark = (topic: string, batch: Uint8Array): void => setSlotGeneration(batch, slots.generationOf(topic))
-    this.#writer = new ProducerWriter(router, admission, { ...settings, mark }, true, closing)
+    const routedId = (topic: string): string | undefined => slots.routedId(topic)
+    this.#writer = new ProducerWriter(router, admission, { ...settings, mark, routedId }, true, closing)
   }
 
   /** Resolves when the message is stored. The messages of a group are stored in call order. */

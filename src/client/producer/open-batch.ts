@@ -41,6 +41,7 @@ const unstored: ReadonlySet<string> = new Set([
   'NOT_ENOUGH_REPLICAS',
   'LEADER_NOT_AVAILABLE',
   'UNKNOWN_TOPIC_OR_PARTITION',
+  'UNKNOWN_TOPIC_ID',
   'THROTTLING_QUOTA_EXCEEDED'
 ])
 

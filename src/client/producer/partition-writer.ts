@@ -64,6 +64,8 @@ export interface PartitionWriterOptions {
   /** Receives the number of messages that the topic's deduplication dropped from a batch. */
   readonly onDuplicates?: (count: number) => void
   readonly mark?: MarkBatch | undefined
+  /** Returns the id of the topic for which the partition was chosen, or throws if that topic is known to be gone. */
+  readonly routedId?: (topic: string) => string | undefined
 }
 
 /** The maximum number of batches in flight. A partition recognises retries of only this many batches per producer. */
@@ -232,6 +234,8 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
       // An attempt that was abandoned at its deadline must not replace the identity that a later one uses.
       this.#sequence.producer ??= producer
     }
+    // A recreated topic may lack this partition, so that waiting for its leader is pointless.
+    this.#options.routedId?.(topic)
     return (await this.#router.leaderOf(topic, partition, isAgain)).connection
   }
 
@@ -295,7 +299,8 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     this.#options.mark?.(topic, batch.records)
     const timeoutMs = brokerTimeoutMs(this.#router.cluster.responseTimeoutMs)
     const { onDuplicates } = this.#options
-    const options = { topic, partition, acks, timeoutMs, countsDuplicates: onDuplicates !== undefined }
+    const topicId = this.#options.routedId?.(topic)
+    const options = { topic, topicId, partition, acks, timeoutMs, countsDuplicates: onDuplicates !== undefined }
     const { errorCode, errorMessage, baseOffset, recordErrors, duplicateCount = 0 } =
       await produceBatch(connection, options, batch.records) ?? noResponse(acks)
     // The batch is a retry of one that was stored so long ago that the partition no longer knows its offset.

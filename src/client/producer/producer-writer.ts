@@ -1,15 +1,15 @@
 /** Writes a producer's non-transactional messages, with one `PartitionWriter` for each partition. */
 import type { Admission } from '../admission.ts'
-import type { BatchBuilder, MarkBatch } from './batch-builder.ts'
+import type { BatchBuilder } from './batch-builder.ts'
 import { DelayedSends } from '../delayed/delayed-sends.ts'
 import { Accumulators } from './accumulator.ts'
 import { MessageWriter, type MessageWriterOptions } from './message-writer.ts'
 import type { BatchResponse } from './open-batch.ts'
-import { PartitionWriter } from './partition-writer.ts'
+import { PartitionWriter, type PartitionWriterOptions } from './partition-writer.ts'
 import type { ProducerSettings } from './producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
-type WriterSettings = ProducerSettings & { readonly mark?: MarkBatch }
+type WriterSettings = ProducerSettings & Pick<PartitionWriterOptions, 'mark' | 'routedId'>
 
 const acksNumbers = { all: -1, leader: 1, none: 0 } as const
 

@@ -23,7 +23,7 @@ import type { Isolation } from '../cluster/isolation.ts'
 import { type DamagedBatch, endOf, messagesIn, type ReceivedMessage } from './fetched-messages.ts'
 import { FollowerReads } from './follower-reads.ts'
 import { isOutage } from '../consumer/failure-policy.ts'
-import { idOf, type TopicIds } from '../cluster/topic-ids.ts'
+import { idOf, idsOf, type TopicIds } from '../cluster/topic-ids.ts'
 import { type FetchedPartition, fetchTopics } from '../cluster/wire.ts'
 
 export interface PartitionStart extends AssignedPartition {
@@ -405,7 +405,7 @@ export class PartitionFetcher {
         await this.#cluster.to(broker.node),
         Map.groupBy(positions, ({ source }) => source.topic),
         limits,
-        this.#options.topicIds
+        this.#options.topicIds ?? idsOf([...this.#topics.values()])
       )
       check(errorCode)
       for (const response of partitions) {

@@ -1,8 +1,9 @@
 /** The implementation of a `Reader`. It reads a topic from a given position, and resumes there after a failure. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Admission } from '../admission.ts'
-import { check } from '../errors/broker-error.ts'
-import type { Cluster } from '../cluster/cluster.ts'
+import { BrokerError, check } from '../errors/broker-error.ts'
+import type { Cluster, TopicInfo } from '../cluster/cluster.ts'
+import { idsOf } from '../cluster/topic-ids.ts'
 import { invalidArgument } from '../errors/error.ts'
 import { EventLoopTurns } from '../consumer/event-loop-turns.ts'
 import { endOf, messagesIn } from './fetched-messages.ts'
@@ -39,10 +40,15 @@ export class TopicReading {
   /** The offset at which the next feed starts in each partition. */
   readonly #offsets = new Map<number, number>()
   readonly #paused = new Set<number>()
+  /** Whether partitions that are added start paused. */
+  #pausesAdded = false
+  /** The topic that the offsets belong to. */
+  #topic: TopicInfo
   /** The current feed and its dedicated connections, or undefined until the program requests messages. */
   #open: { readonly feed: MessageFeed, readonly cluster: Cluster } | undefined
 
-  private constructor (router: TopicRouter, admission: Admission, options: TopicReadingOptions) {
+  private constructor (router: TopicRouter, admission: Admission, options: TopicReadingOptions, topic: TopicInfo) {
+    this.#topic = topic
     this.#router = router
     this.#admission = admission
     this.#options = options
@@ -51,8 +57,9 @@ export class TopicReading {
 
   /** @throws RingMQError  if the topic or a partition does not exist */
   static async begin (router: TopicRouter, admission: Admission, options: TopicReadingOptions): Promise<TopicReading> {
-    const reading = new TopicReading(router, admission, options)
-    const known = (await router.findFor('Read', options.topic, false)).partitions.map(({ index }) => index)
+    const topic = await router.findFor('Read', options.topic, false)
+    const reading = new TopicReading(router, admission, options, topic)
+    const known = topic.partitions.map(({ index }) => index)
     const { partitions = known } = options
     const unknown = partitions.find(partition => !known.includes(partition))
     if (unknown !== undefined) throw invalidArgument('partitions', unknown, `0 to ${known.length - 1}`)
@@ -75,11 +82,31 @@ export class TopicReading {
   #watchPartitions (): void {
     const timer = setInterval(async () => {
       for (const partition of await addedPartitions(this.#router.cluster, this.#options.topic, this.#offsets.size)) {
-        this.#offsets.set(partition, 0)
-        this.#open?.feed.add({ topic: this.#options.topic, partition })
+        if (!this.#offsets.has(partition)) this.#add(partition)
       }
     }, growthMs).unref()
     this.#stop.addEventListener('abort', () => clearInterval(timer), { once: true })
+  }
+
+  #add (partition: number): void {
+    this.#offsets.set(partition, 0)
+    this.#open?.feed.add({ topic: this.#options.topic, partition })
+    if (this.#pausesAdded) this.pause(partition)
+  }
+
+  /** Moves to the beginning of the new topic, if the topic was recreated. */
+  async #followRecreation (): Promise<void> {
+    const topic = await this.#router.findFor('Read', this.#options.topic, false)
+    if (topic.id === this.#topic.id) return
+    this.#closeFeed()
+    this.#topic = topic
+    const before = new Set(this.#offsets.keys())
+    this.#offsets.clear()
+    for (const partition of this.#options.partitions ?? topic.partitions.keys()) {
+      if (before.delete(partition)) this.#offsets.set(partition, 0)
+      else this.#add(partition)
+    }
+    for (const partition of before) this.#paused.delete(partition)
   }
 
   #feed (): MessageFeed {
@@ -89,7 +116,7 @@ export class TopicReading {
       const feed = new MessageFeed(
         cluster,
         Array.from(this.#offsets, ([partition, from]) => ({ topic, partition, from })),
-        { isolation, onOutage: onError, rack: cluster.rack }
+        { isolation, onOutage: onError, rack: cluster.rack, topicIds: idsOf([this.#topic]) }
       )
       for (const partition of this.#paused) feed.pause({ topic, partition })
       this.#open = { feed, cluster }
@@ -132,6 +159,7 @@ export class TopicReading {
         if (message !== undefined) return message
       } catch (error) {
         this.#closeFeed()
+        if (error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_ID') await this.#followRecreation()
         throw error
       }
       await feed.arrival(until)
@@ -167,10 +195,12 @@ export class TopicReading {
   }
 
   async seek (place: number | Place, partition: number | undefined): Promise<void> {
+    if (typeof place !== 'number') await this.#followRecreation()
     await this.#place(place, this.#selected(partition))
   }
 
   pause (partition: number | undefined): void {
+    if (partition === undefined) this.#pausesAdded = true
     for (const one of this.#selected(partition)) {
       this.#paused.add(one)
       this.#open?.feed.pause({ topic: this.#options.topic, partition: one })
@@ -178,6 +208,7 @@ export class TopicReading {
   }
 
   resume (partition: number | undefined): void {
+    if (partition === undefined) this.#pausesAdded = false
     for (const one of this.#selected(partition)) {
       this.#paused.delete(one)
       this.#open?.feed.resume({ topic: this.#options.topic, partition: one })

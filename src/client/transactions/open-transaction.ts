@@ -19,6 +19,7 @@ import type { BatchSettings } from '../producer/producer-options.ts'
 import { type AnySerializers, serialized } from '../producer/serializers.ts'
 import { endOf, messagesIn, readBatches } from '../reader/topic-reader.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
+import type { TopicIds } from '../cluster/topic-ids.ts'
 import { traceCommit } from '../tracing/tracing.ts'
 import { produceVersion, type TransactionIdentity, type TransactionSession } from './transaction-session.ts'
 import type { NextOffset } from '../consumer/consumed-message.ts'
@@ -94,6 +95,11 @@ export class OpenTransaction implements Transaction {
     return this.#hasLostBatch || this.#open.size > 0
   }
 
+  /** The operation that has waited longest for the brokers, if any. */
+  get oldestOperation (): object | undefined {
+    return this.#open.values().next().value
+  }
+
   /** Fails the transaction. Everything that has not been sent yet fails with the first such error. */
   fail (error: unknown): void {
     this.#failure ??= { error }
@@ -163,12 +169,13 @@ export class OpenTransaction implements Transaction {
         throw invalidArgument('offsets', offsets, "a list such as [{ topic: 'orders', partition: 0, offset: 17 }]")
       }
       const next = offsets.map(checkedOffset)
+      const topicIds = namedIds(offsets)
       if (next.length === 0) return
       this.#isBegun = true
       await traceCommit(
         owner.group,
         next,
-        async () => await this.#session.storeOffsets(this.#identity, owner, next),
+        async () => await this.#session.storeOffsets(this.#identity, owner, next, topicIds),
         this.#router.cluster
       )
     })
@@ -247,6 +254,19 @@ async function takesDelays (router: TopicRouter, topic: string): Promise<boolean
   if (router.get(topic) === undefined) await router.findFor('Write', topic, true)
   const settings = await retrying(cluster.timeoutMs, async inTime => await inTime(cluster.topicSettings(topic)))
   return settings.some(({ name, value }) => name === 'ringmq.delay' && value === 'true')
+}
+
+function namedIds (offsets: readonly OffsetToCommit[]): TopicIds {
+  const ids = new Map<string, string>()
+  for (const { topic, topicId } of offsets) {
+    if (topicId === undefined) continue
+    const id = String(topicId).replaceAll('-', '').toLowerCase()
+    if (!/^[\da-f]{32}$/.test(id) || (ids.get(topic) ?? id) !== id) {
+      throw invalidArgument('topicId', topicId, "the topic's UUID, the same for all its offsets")
+    }
+    ids.set(topic, id)
+  }
+  return ids
 }
 
 function checkedOffset (

@@ -51,6 +51,10 @@ export class TransactionRunner {
     this.#transactionMs = options.transactionMs
   }
 
+  get transactionMs (): number {
+    return this.#transactionMs
+  }
+
   /**
    * See `Producer.transaction`.
    * @param isPart  whether this is a step of a call in flight, which may finish even while the client is closing

@@ -32,6 +32,7 @@ import { idsOf, InputDeletedError, type TopicIds, topicsOf } from '../cluster/to
 import { unknownMsMax } from '../cluster/topic-router.ts'
 import type { ProducerSequence } from '../producer/producer-sequence.ts'
 import type { NextOffset } from '../consumer/consumed-message.ts'
+import { withFirstCounts } from '../consumer/first-partitions.ts'
 import { byTopic, committedPartition } from '../cluster/by-topic.ts'
 
 export interface TransactionIdentity extends ProducerIdentity {
@@ -48,6 +49,7 @@ export interface OffsetsOwner {
   readonly instanceId?: string | undefined
   /** The ids of the topics that were read, if the caller is a consumer of this SDK. */
   readonly topicIds?: TopicIds | undefined
+  readonly firstCounts?: ReadonlyMap<string, number> | undefined
 }
 
 export interface TransactionSessionOptions {
@@ -67,6 +69,7 @@ const levelWaitMsMax = 10_000
  * when they reach their capacity.
  */
 const idleMsMax = 10_000
+const inputsMax = 10_000
 const software = { clientSoftwareName: 'ringmq', clientSoftwareVersion: '1' }
 const versionFeature = 'transaction.version'
 const requestVersions = {
@@ -112,6 +115,8 @@ export class TransactionSession {
    */
   #confirmedAtMs = 0
   #fenced: RingMQError | undefined
+  /** The id that each topic had when offsets were last sent for it. */
+  readonly #inputIds = new Map<string, string>()
 
   constructor (cluster: Cluster, options: TransactionSessionOptions) {
     this.#cluster = cluster
@@ -259,11 +264,15 @@ export class TransactionSession {
     })
   }
 
-  /** Sends offsets that take effect when the transaction commits. */
+  /**
+   * Sends offsets that take effect when the transaction commits.
+   * @param namedIds  the topic ids that the program gave with the offsets
+   */
   async storeOffsets (
     identity: TransactionIdentity,
-    { group: groupId, memberId = '', generation = -1, instanceId, topicIds }: OffsetsOwner,
-    offsets: readonly NextOffset[]
+    { group: groupId, memberId = '', generation = -1, instanceId, topicIds, firstCounts }: OffsetsOwner,
+    offsets: readonly NextOffset[],
+    namedIds: TopicIds
   ): Promise<void> {
     const { transactionalId } = this.#options
     const { producerId, epoch: producerEpoch, version } = identity
@@ -278,7 +287,7 @@ export class TransactionSession {
         )
       )
     }
-    const topics = byTopic(offsets, committedPartition)
+    const topics = byTopic(withFirstCounts(offsets, firstCounts), committedPartition)
     const request = {
       transactionalId,
       groupId,
@@ -303,6 +312,7 @@ export class TransactionSession {
       for (const { name, partitions } of response.topics) {
         for (const { errorCode } of partitions) check(errorCode, null, { ...needs, topic: ['Read', name] })
       }
+      if (topicIds === undefined) await this.#checkForeignInput(connection, offsets, namedIds)
     })
   }
 
@@ -334,6 +344,18 @@ export class TransactionSession {
     const present = idsOf(await this.#cluster.existingTopics(names, connection))
     const deleted = names.find(name => present.get(name) !== topicIds.get(name))
     if (deleted !== undefined) throw new InputDeletedError(deleted, present.has(deleted))
+  }
+
+  /**
+   * Like {@link #checkInput}, for offsets that another client has read. Unless the program names the id, the first
+   * offsets after a topic was recreated count as old. The abort then makes the program return to the committed ones.
+   */
+  async #checkForeignInput (connection: Connection, offsets: readonly NextOffset[], namedIds: TopicIds): Promise<void> {
+    const present = [...idsOf(await this.#cluster.existingTopics(topicsOf(offsets), connection))]
+    const replaced = present.find(([name, id]) => (namedIds.get(name) ?? this.#inputIds.get(name) ?? id) !== id)
+    if (this.#inputIds.size >= inputsMax) this.#inputIds.clear()
+    for (const [name, id] of present) this.#inputIds.set(name, id)
+    if (replaced !== undefined) throw new InputDeletedError(replaced[0], true)
   }
 
   /**

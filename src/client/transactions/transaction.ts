@@ -8,6 +8,11 @@ export interface OffsetToCommit {
   readonly partition: number
   /** The offset of the next message to read, which is the last processed offset plus 1. */
   readonly offset: number | bigint
+  /**
+   * The id that the topic had before the message was read, as `admin.getTopicInfo` returns it. If the topic has been
+   * recreated since, the transaction fails with `UNKNOWN_TOPIC_ID`.
+   */
+  readonly topicId?: string | undefined
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Passes each batch to a handler together with a transaction, which also commits the batch's offsets. */
+import { systemClock } from '../../base/clock.ts'
 import type { Reading, ReadingWork, WorkContext } from '../consumer/consumer-loop.ts'
 import { RingMQError } from '../errors/error.ts'
 import { isGenerationError } from '../consumer/group-member.ts'
@@ -6,6 +7,7 @@ import type { MessageBatch } from '../reader/message-feed.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
 import { PassingFailure } from '../consumer/failure-policy.ts'
 import type { BatchSize } from '../consumer/batch-size.ts'
+import type { OpenTransaction } from './open-transaction.ts'
 import type { Transaction } from './transaction.ts'
 import type { TransactionRunner } from './transaction-runner.ts'
 
@@ -36,11 +38,18 @@ export class TransactionalWork implements ReadingWork {
   async process ({ messages, next }: MessageBatch): Promise<void> {
     const { generation, offsets, context } = this.#reading
     let deadline: AbortSignal | undefined
+    let watch: HandlerWatch | undefined
+    const { transactionMs } = this.#transactions
     this.#size.begin()
     try {
       await this.#transactions.run(async transaction => {
         deadline = transaction.signal
-        await this.#work(messages, transaction, context)
+        if (messages.length === 1) watch = new HandlerWatch(transaction, transactionMs)
+        try {
+          await this.#work(messages, transaction, context)
+        } finally {
+          watch?.end()
+        }
         await transaction.sendOffsets(generation, next.map(offset => offsets.finished.listedIn(offset)))
       }, context.abandoned)
     } catch (error) {
@@ -48,9 +57,47 @@ export class TransactionalWork implements ReadingWork {
       // If the event loop was blocked, the brokers may abort the transaction before this process's timer fires.
       const isAborted = error instanceof RingMQError && error.code === 'TRANSACTION_ABORTED'
       if (isLate || isAborted || isGenerationError(error)) this.#size.lost()
-      // A timeout uses up no retry, because the time may have been spent waiting for brokers.
+      if ((isLate || isAborted) && watch?.wasTooSlow === true) {
+        const { topic, partition, offset } = messages[0]!
+        const message = `the transaction was aborted because it timed out after ${transactionMs} ms, ` +
+          `in the handler for offset ${offset} in partition ${partition} of ${topic}`
+        throw new RingMQError('TRANSACTION_TIMEOUT', message, { canRetry: true, cause: error })
+      }
+      // Any other timeout uses up no retry, because a smaller batch or the end of an outage may cure it.
       throw isLate ? new PassingFailure(error) : error
     }
     this.#size.succeeded(messages.length)
+  }
+}
+
+/**
+ * Finds out whether a handler has used up its transaction's time by itself. The brokers are to blame instead if one
+ * send has waited for them through the whole second half of that time.
+ */
+class HandlerWatch {
+  wasTooSlow = false
+  readonly #transaction: OpenTransaction
+  readonly #deadlineMs: number
+  readonly #timer: NodeJS.Timeout
+  #openAtHalfTime: object | undefined
+  #hasEnded = false
+
+  constructor (transaction: OpenTransaction, transactionMs: number) {
+    this.#transaction = transaction
+    this.#deadlineMs = systemClock.monotonicMs() + transactionMs
+    this.#timer = setTimeout(() => {
+      this.#openAtHalfTime = transaction.oldestOperation
+    }, transactionMs / 2)
+    transaction.signal.addEventListener('abort', () => this.end())
+  }
+
+  end (): void {
+    if (this.#hasEnded) return
+    this.#hasEnded = true
+    clearTimeout(this.#timer)
+    const { signal: { reason }, oldestOperation } = this.#transaction
+    const isLate = (reason instanceof RingMQError && reason.code === 'TRANSACTION_TIMEOUT') ||
+      systemClock.monotonicMs() >= this.#deadlineMs
+    this.wasTooSlow = isLate && (oldestOperation === undefined || oldestOperation !== this.#openAtHalfTime)
   }
 }

@@ -93,6 +93,9 @@ t.test('only the named partitions are read, or all, also new ones', async t => {
   t.same(await take(client.reader({ topic: 'numbers', partitions: [1] }), 1), ['b'])
   const all = client.reader({ topic: 'numbers', from: 'latest' })
   t.equal(await all.position(1), 1)
+  const paused = client.reader({ topic: 'numbers', from: 'latest' })
+  await paused.pause()
+  const first = take(paused, 1)
   await raw.call(createPartitions, 3, {
     topics: [{ name: 'numbers', count: 3, assignments: null }],
     timeoutMs: 10_000,
@@ -101,6 +104,13 @@ t.test('only the named partitions are read, or all, also new ones', async t => {
   await whenLed(raw, 'numbers')
   await put(raw, ['c'], 2)
   t.same(await take(all, 1), ['c'])
+  await until(async () => await paused.position(2).then(() => true, () => false))
+  t.same(await take(client.reader({ topic: 'numbers', partitions: [2] }), 1), ['c'])
+  await paused.resume(0)
+  await put(raw, ['d'], 0)
+  t.same(await first, ['d'], 'a pause of all partitions covers the new one')
+  await paused.resume()
+  t.same(await take(paused, 1), ['c'])
 })
 
 t.test('an offset that retention has removed is an error, after which the program may go on elsewhere', async t => {

@@ -9,11 +9,13 @@ import {
 } from '../../../src/index.ts'
 import { parseAddress } from '../../../src/base/address.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
+import { Connection } from '../../../src/client/cluster/connection.ts'
 import { retrying } from '../../../src/client/deadlines.ts'
 import { openBroker, openClient } from '../../broker/kit.ts'
 import { Brokers } from '../../broker/brokers.ts'
 import { createTopic } from '../../broker/requests.ts'
 import { until } from '../../until.ts'
+import { blockEventLoop } from '../outage-kit.ts'
 import { offerVersion1, valuesIn } from '../transaction-kit.ts'
 
 t.setTimeout(600_000)
@@ -218,7 +220,7 @@ t.test('offsets that an ended process left in an open transaction hold up nobody
   await ended.close()
 })
 
-t.test('the time-out of another producer counts as a failure of the work, and the own one does not', async t => {
+t.test('the time-out of another producer counts as a failure of the work', async t => {
   const client = connect(t, [(await openBroker(t)).address])
   await order(client, ['0'])
   const never = new Promise<void>(() => {})
@@ -238,14 +240,44 @@ t.test('the time-out of another producer counts as a failure of the work, and th
     )
     t.equal(attempts, 3)
   }
+})
 
+t.test('a handler that is too slow for a single message uses up the retries', async t => {
+  const client = connect(t, [(await openBroker(t)).address])
+  await order(client, ['0', '1'])
+  for (const work of [async () => await new Promise<void>(() => {}), () => blockEventLoop(150)]) {
+    const sizes: number[] = []
+    await t.rejects(
+      client.transactionalConsumer({ ...billing, retries: 1, timeout: '100ms' }).run(async ({ length }) => {
+        sizes.push(length)
+        await work()
+      }),
+      { code: 'TRANSACTION_TIMEOUT', message: /in the handler for offset 0 in partition 0 of orders/ }
+    )
+    t.same(sizes, [2, 1, 1])
+  }
+})
+
+t.test('a handler that times out while it waits for the brokers uses up no retry', async t => {
+  const client = connect(t, [(await openBroker(t)).address])
+  await order(client, ['0'])
+  const outage = Promise.withResolvers<void>()
+  const { request: original } = Connection.prototype
+  Connection.prototype.request = async function (api, version, request) {
+    if (api.name === 'produce') await outage.promise
+    return await original.call(this, api, version, request) as never
+  }
+  t.teardown(() => {
+    Connection.prototype.request = original
+    outage.resolve()
+  })
   const stop = new AbortController()
   const told: unknown[] = []
   const onError = (error: unknown): void => {
     if (told.push(error) === 2) stop.abort()
   }
   await client.transactionalConsumer({ ...billing, retries: 0, timeout: '100ms', onError }).run(
-    async () => await never,
+    invoice,
     { signal: stop.signal }
   )
   t.match(told, [{ code: 'TRANSACTION_TIMEOUT' }, { code: 'TRANSACTION_TIMEOUT' }])

@@ -1,0 +1,22 @@
+/**
+ * Remembers how many partitions a topic had when a group began to read it with `start: 'latest'`. Partitions that were
+ * added since then hold only new messages, so they are read from the beginning. A member that starts later cannot tell
+ * them from the others, so each commit carries the count in its metadata, as `ringmq-partitions=3`.
+ */
+import type { NextOffset } from './consumed-message.ts'
+
+const countPattern = /(?:^| )ringmq-partitions=(\d{1,9})(?: |$)/
+
+/** Returns the count that an offset was committed with, or Infinity if it has none. */
+export const firstCountIn = ({ metadata = '' }: NextOffset): number =>
+  Number(countPattern.exec(metadata)?.[1] ?? Infinity)
+
+export function withFirstCounts (offsets: readonly NextOffset[], counts?: ReadonlyMap<string, number>): NextOffset[] {
+  return offsets.map(next => {
+    const count = counts?.get(next.topic)
+    if (count === undefined) return next
+    // A start mark must stay the first word, and the list of finished messages the last.
+    const metadata = (next.metadata ?? '').replace(/ ?(?=ringmq-done=)|$/, ` ringmq-partitions=${count} `).trim()
+    return { ...next, metadata }
+  })
+}
