@@ -12,6 +12,7 @@ t.jobs = 8
 const fetched = (fields: object, end = 2): object => ({
   topics: [{
     name: 'orders',
+    topicId,
     partitions: [{ index: 0, errorCode: 0, highWatermark: end, lastStableOffset: end, records: null, ...fields }]
   }]
 })
