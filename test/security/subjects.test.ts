@@ -13,7 +13,7 @@ const mapped: Array<[rules: string, subject: string, name?: string]> = [
   ['RULE:^CN=(.*?),OU=Apps.*$/$1/, DEFAULT', 'CN=Mail,OU=Apps,O=x', 'Mail'],
   ['RULE:^CN=(.*?),OU=Apps.*$/$1/,\n  DEFAULT,', 'CN=Mail,O=x', 'CN=Mail,O=x'],
   ['RULE:CN=(.*),O=(.*)/$1@$2/L,RULE:.*/b/', 'CN=A,O=B', 'a@b'],
-  ['RULE:(?i)cn=(?<user>\\w{1,9})/${user}/U', 'CN=ann', 'ANN'],
+  [`RULE:(?i)cn=(?<user>\\w{1,9})/\${user}/U`, 'CN=ann', 'ANN'],
   ['RULE:CN=(\\w+)/$1/', 'CN=a,O=b'],
   ['RULE:CN=(a)\\/(b)?/$1\\/$2\\$/', 'CN=a/', 'a/$'],
   ['RULE:CN=(a)/$12 $4 $0 $01/', 'CN=a', 'a2 $4 CN=a a'],

@@ -1,4 +1,4 @@
-/** Maps certificate subjects to user names, with the syntax and the results of Kafka's `ssl.principal.mapping.rules`. */
+/** Maps certificate subjects to user names, with the syntax and results of Kafka's `ssl.principal.mapping.rules`. */
 import { Pattern } from '../text/pattern.ts'
 
 const patternLengthMax = 2000

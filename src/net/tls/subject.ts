@@ -34,7 +34,7 @@ const utf8String = 0x0c
 /** PrintableString, TeletexString, IA5String and GeneralString. */
 const byteStrings = [0x13, 0x14, 0x16, 0x1b]
 
-/** Returns the subject as Java writes it for Kafka: other types are OIDs with hexadecimal values, and more is escaped. */
+/** Returns the subject as Java writes it for Kafka: other types are OIDs with hex values, and more is escaped. */
 export function kafkaSubjectOf (certificate: X509Certificate): string {
   const [, , , , subject] = fieldsOf(certificate)
   return childrenOf(subject).reverse().map(name => childrenOf(name).map(attributeAsText).join('+')).join(',')

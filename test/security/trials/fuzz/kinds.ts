@@ -131,7 +131,8 @@ export async function kindsFor (target: Target, seed: number): Promise<Kind[]> {
       if (nonce === undefined) return
       message = `c=biws,${nonce},p=${dice.bytes(mechanism === 'SCRAM-SHA-256' ? 32 : 64).toString('base64')}`
     }
-    const { outcome, text } = await send(dice.mutate(message))
+    const reply = await send(dice.mutate(message))
+    const { outcome, text } = reply.text?.includes('invalid_token') === true ? await send(Buffer.of(1)) : reply
     if (wire.isAbandoned) return
     const isChallenge = text?.startsWith('r=') === true
     turn.count(isChallenge ? 'challenged' : outcome)
