@@ -5,7 +5,7 @@
 
 const digitsMax = 15
 const idempotencyKeyBytesMax = 255
-const text = new TextDecoder('utf-8', { fatal: true })
+const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 export class Header {
   bytes: Uint8Array = new Uint8Array(0)

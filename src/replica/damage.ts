@@ -5,12 +5,7 @@
 import type { MemberId, Offset } from '../base/domain/ids.ts'
 import type { AppendEntries } from '../raft/messages.ts'
 import type { Raft } from '../raft/raft.ts'
-
-/**
- * The number of damaged reads between two attempts to transfer leadership. The leader rereads the damaged batches at
- * every heartbeat, and must not try each time, because a transfer blocks appends.
- */
-const readsBetweenTries = 64
+import { readsBetweenTries, UnreadableData } from './unreadable-data.ts'
 
 export type OnDamage = (offset: Offset, from: MemberId) => void
 
@@ -21,6 +16,7 @@ export class ReplicaDamage {
   /** The offset of the last read that returned damaged batches, and the number of consecutive such reads there. */
   #offset = -1
   #reads = 0
+  #unreadable: UnreadableData | undefined
 
   /**
    * @param onDamage  receives the offset of the damaged batches and the member that holds them, once per leader or
@@ -41,7 +37,7 @@ export class ReplicaDamage {
   }
 
   /**
-   * Records that a leader read damaged batches, for a follower or to deliver pending messages. One such read proves
+   * Records that a leader read damaged batches, for a follower or for the request of a client. One such read proves
    * nothing, because the log may have been truncated meanwhile. After a second one at the same offset, the damage is
    * reported and the leader tries to transfer leadership to a caught-up replica, which has its own copy.
    */
@@ -50,5 +46,11 @@ export class ReplicaDamage {
     this.#offset = offset
     if (this.#reads === 2) this.#onDamage(offset, self)
     if (this.#reads % readsBetweenTries === 2) leading?.transferToAny()
+  }
+
+  /** Like {@link read}, for data that every leader would try to read again and again. See {@link UnreadableData}. */
+  readNamed (name: string, offset: Offset, raft: Raft): void {
+    this.#unreadable ??= new UnreadableData()
+    if (this.#unreadable.failed(name, raft)) this.#onDamage(offset, raft.self)
   }
 }

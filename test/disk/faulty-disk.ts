@@ -289,6 +289,13 @@ export class FaultyDisk implements Disk {
     this.#durableNames.set(path, file)
   }
 
+  /** Flips a bit in place. Unlike after {@link poke}, those who have opened the file still have the same one. */
+  flip (path: string, position: number): void {
+    const file = this.#names.get(path)!
+    file.write(Uint8Array.of(this.peek(path)[position]! ^ 1), position)
+    if (this.canCrash) file.synced(file.lastChange)
+  }
+
   /**
    * Lets `operation` take its time; then it fails as the fault says, or succeeds. Never completes if the process died
    * meanwhile.

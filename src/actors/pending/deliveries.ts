@@ -14,7 +14,6 @@
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import type { Message } from '../../base/effect.ts'
 import { defaultMessagePriority } from '../../base/domain/conditions.ts'
-import type { Offset } from '../../base/domain/ids.ts'
 import { PendingStatus } from '../../base/domain/pending-status.ts'
 import { createdMsOf, recordBytesMax, writeRecord } from '../../pending/body.ts'
 import { carriedSignalOf, priorityOf, putSignal } from '../../pending/conditions.ts'
@@ -29,7 +28,7 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from './busy-rows.ts'
 import type { PendingReads } from './reads.ts'
 import type { DiskSpace } from './disk-space.ts'
-import { readBodies, retryLater, type RowBodies } from './row-bodies.ts'
+import { readBodies, reportUnread, retryLater, type RowBodies } from './row-bodies.ts'
 import type { SignalMetrics, Signals } from './signals.ts'
 import type { TurnShare } from './turn-share.ts'
 import { WriteWindow } from './write-window.ts'
@@ -258,7 +257,7 @@ export class Deliveries {
     this.window.appended(delivery.bytes)
     if (unread.length === 0) return
     this.#release(unread, out)
-    this.#replica.cannotRead(store.rows.id(unread[0]!) as Offset, out)
+    reportUnread(unread, store.rows, this.#replica, out)
   }
 
   #write ({ rows, bodies }: Delivery, { rows: table }: PendingStore, wallMs: number, out: Outbox): void {

@@ -5,7 +5,7 @@
  * ```
  *  free space below   the leader stops
  *  floor              accepting new messages
- *  about floor / 2    delivering; entries that end or relocate messages are still written
+ *  about floor / 2    delivering, and storing results; entries that end or relocate messages are still written
  *  floor / 8          handing out jobs; it stops this late because workers must claim jobs to delete them
  * ```
  * The floor is twice the size of the largest segment with a pending message. Without pending messages there is no

@@ -10,7 +10,6 @@
  */
 import type { Message } from '../../base/effect.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { Offset } from '../../base/domain/ids.ts'
 import { messageBatch } from '../../pending/body.ts'
 import { Changed, EntryWriter } from '../../pending/entries.ts'
 import { producerGroupOf } from '../../pending/half-terms.ts'
@@ -29,7 +28,7 @@ import {
 import type { BusyRows } from './busy-rows.ts'
 import { describeRow } from './describe-row.ts'
 import type { PendingReads } from './reads.ts'
-import { readBodies, retryLater, type RowBodies } from './row-bodies.ts'
+import { readBodies, reportUnread, retryLater, type RowBodies } from './row-bodies.ts'
 
 /** The maximum number of polls that wait at one partition. */
 const pollsMax = 1000
@@ -149,7 +148,7 @@ export class HalfMessages {
     if (unread.length > 0) {
       for (const row of unread) this.#busy.free(row, out)
       retryLater(unread, this.#replica, out)
-      if (takes) this.#replica.cannotRead(store.rows.id(unread[0]!) as Offset, out)
+      if (takes) reportUnread(unread, store.rows, this.#replica, out)
     }
     // The client may have ended the poll during the read, so the poll gets an empty response instead of waiting again.
     if (messages.length === 0) return this.#respond(check.poll, [], noRecords, out)

@@ -26,6 +26,7 @@ import {
 import type { PendingReplica } from './ports.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { PendingReads } from './reads.ts'
+import type { TurnShare } from './turn-share.ts'
 
 const readBytes = 1 << 20
 /** The delay before a failed read is retried. */
@@ -39,7 +40,9 @@ export const replayLimits = {
   fileEveryBytes: 256 << 20,
   fileTimes: 4,
   /** A clean stop writes a rows file if at least this many bytes would have to be replayed. */
-  unsavedBytesMax: 1 << 20
+  unsavedBytesMax: 1 << 20,
+  /** A clean stop saves stores up to this size together, so that they do not wait for each other's syncs. */
+  smallRowsMax: 8192
 }
 const stepMs = 1
 
@@ -187,8 +190,14 @@ export class LogReplay {
   }
 
   /** Writes a last rows file, so that the next start has little to replay. */
-  async close (): Promise<void> {
+  async close (share: TurnShare): Promise<void> {
     if (this.#isLoading || this.#awaitsRetry || this.#bytes < replayLimits.unsavedBytesMax) return
+    const { rows, outcomes } = this.store
+    if (rows.end + outcomes.count <= replayLimits.smallRowsMax) await this.#saveLast()
+    else await share.oneAtATime(async () => await this.#saveLast())
+  }
+
+  async #saveLast (): Promise<void> {
     const writer = new RowsWriter(this.store)
     while (!writer.step());
     await this.#replica.log.saveLastRows({ offset: this.store.end as Offset, bytes: writer.finish() })
@@ -220,7 +229,7 @@ export class LogReplay {
   #onRead ({ plan, batches, position }: PendingLogRead, out: Outbox): void {
     this.#plan = undefined
     if (batches !== undefined && areIntact(batches)) return this.#apply(batches, plan, position)
-    this.#replica.cannotRead(plan.offset, out)
+    this.#replica.cannotRead(plan.offset, out, `entries ${plan.offset}`)
     this.#awaitsRetry = true
     out.timer<PendingReadAgain>(retryMs, { kind: 'pending-read-again' })
   }

@@ -262,7 +262,7 @@ export abstract class Pending implements RowsWatcher {
     // Release the bytes that an unfinished relocation has reserved in the thread's limit on writes in flight.
     this.relocation.stop()
     this.#schedules?.close()
-    await this.replay?.close()
+    await this.replay?.close(this.#options.share)
   }
 
   /** The offset at which the replay begins; undefined while there is nothing to replay. */

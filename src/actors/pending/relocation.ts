@@ -11,7 +11,6 @@
  * A round visits each row once, and empties all the files that {@link planRelocation} chose.
  */
 import type { Message } from '../../base/effect.ts'
-import type { Offset } from '../../base/domain/ids.ts'
 import { packBodies } from '../../pending/body-packer.ts'
 import { EntryWriter } from '../../pending/entries.ts'
 import { packContentBytesMax } from '../../pending/packs.ts'
@@ -25,7 +24,7 @@ import type { BusyRows } from './busy-rows.ts'
 import { planRelocation } from './relocation-plan.ts'
 import type { PendingReads } from './reads.ts'
 import type { DiskSpace } from './disk-space.ts'
-import { placeToRead, readBodies, retryLater, type RowBodies } from './row-bodies.ts'
+import { placeToRead, readBodies, reportUnread, retryLater, type RowBodies } from './row-bodies.ts'
 import type { TurnShare } from './turn-share.ts'
 import { WriteWindow } from './write-window.ts'
 
@@ -207,7 +206,7 @@ export class Relocation {
     // These rows were not relocated, and may have become due while they were busy.
     for (const row of left) this.#busy.free(row, out)
     retryLater(left, this.#replica, out)
-    if (this.#replica.canAppend) this.#replica.cannotRead(table.segment(left[0]!) as Offset, out)
+    if (this.#replica.canAppend) reportUnread(left, table, this.#replica, out)
   }
 
   #resume ({ rows }: PendingStore, delayMs: number, out: Outbox): void {

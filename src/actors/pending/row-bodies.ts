@@ -2,6 +2,7 @@
 import type { Effect, Message } from '../../base/effect.ts'
 import type { Offset } from '../../base/domain/ids.ts'
 import { isBody } from '../../pending/body.ts'
+import { isDelayed } from '../../pending/listing.ts'
 import { type PackShare, shareOf, unpack } from '../../pending/packs.ts'
 import type { BodyPlace, Rows } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
@@ -17,6 +18,7 @@ const gapBytesMax = 8192
 const gapsBytesMax = 1 << 20
 const pieceBytesMax = 1 << 20
 const retryMs = 1000
+const reportedRowsMax = 16
 
 export interface PendingRetry extends Message {
   readonly kind: 'pending-retry'
@@ -27,6 +29,14 @@ export interface PendingRetry extends Message {
 /** Schedules a retry for rows whose bodies could not be read, or whose entries could not be appended. */
 export function retryLater (rows: readonly number[], { term }: PendingReplica, out: Outbox): void {
   out.timer<PendingRetry>(retryMs, { kind: 'pending-retry', rows, term })
+}
+
+/** Reports bodies that could not be read. A row that a leader has used since its last report counts as new damage. */
+export function reportUnread (rows: readonly number[], table: Rows, replica: PendingReplica, out: Outbox): void {
+  for (const row of rows.slice(0, reportedRowsMax)) {
+    const offset = table.jobs === undefined && isDelayed(table.state(row)) ? table.id(row) : table.segment(row)
+    replica.cannotRead(offset as Offset, out, `row ${table.id(row)} ${table.due(row)} ${table.rare(row).attempts}`)
+  }
 }
 
 export interface RowBodies {

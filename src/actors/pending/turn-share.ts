@@ -60,6 +60,7 @@ export class TurnShare {
   readonly #budget: () => number
   #lastTurn = -1
   #left = 0
+  #lastTask: Promise<unknown> = Promise.resolve()
 
   /**
    * @param turn    returns the number of the thread's current turn
@@ -76,6 +77,14 @@ export class TurnShare {
     if (turn !== this.#lastTurn) this.#left = this.#budget()
     this.#lastTurn = turn
     return this.#left <= 0
+  }
+
+  /**
+   * Runs a task that computes for long and then waits for the disk, after those of other partitions. Together in one
+   * turn, they would look like a hung thread.
+   */
+  async oneAtATime (task: () => Promise<void>): Promise<void> {
+    await (this.#lastTask = this.#lastTask.then(task, task))
   }
 
   /**

@@ -100,3 +100,16 @@ t.test('a failed sync takes back what came last, and nothing that was pending be
   t.same(values(leader), ['first', 'second', 'fourth'])
   await done(cluster)
 })
+
+t.test('an idempotency key keeps a leading byte order mark', async t => {
+  const { cluster, leader } = await setUp({ initial: [1] })
+  await put(cluster, leader, later('marked', 5000, '\ufeffkey'))
+  await leader.stop()
+  leader.start()
+  await cluster.elected()
+  await cluster.run(100)
+  await put(cluster, leader, later('plain', 5000, 'key'))
+  await cluster.run(6000)
+  t.same(values(leader), ['marked', 'plain'])
+  await done(cluster)
+})

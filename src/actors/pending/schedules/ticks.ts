@@ -8,11 +8,10 @@
  * A schedule is held and its row is busy from the moment it is picked, so it takes one step per commit.
  */
 import type { Message } from '../../../base/effect.ts'
-import type { Offset } from '../../../base/domain/ids.ts'
 import { afterRun, missedProblem, type Plan, planStep } from '../../../base/timing/progression.ts'
 import { bodyHeadBytes } from '../../../pending/body.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import { readBodies, type RowBodies } from '../row-bodies.ts'
+import { readBodies, reportUnread, type RowBodies } from '../row-bodies.ts'
 import { WriteWindow } from '../write-window.ts'
 import { cronTickWork, type ScheduleParts } from './parts.ts'
 import type { Schedule, ScheduleTable } from './schedule-table.ts'
@@ -88,11 +87,11 @@ export class Ticks {
     this.#reading = undefined
     const { replica, runs, entries, store, whenApplied } = this.#parts
     const written: Array<() => void> = []
-    let unreadSegment: number | undefined
+    const unread: number[] = []
     for (const [index, picked] of round.picked.entries()) {
       const payload = round.bodies[index]?.subarray(bodyHeadBytes)
       if (payload === undefined) {
-        unreadSegment = store().rows.segment(picked.row)
+        unread.push(picked.row)
         this.#putBack(picked, dateMs + retryMs, out)
       } else if (!replica.canAppend || !runs.hasCapacity) this.#putBack(picked, 0, out)
       else if (!this.#table.owners.allows(picked.schedule, picked.row, payload)) {
@@ -105,7 +104,7 @@ export class Ticks {
     }
     if (written.length > 0) whenApplied(runs.append(entries, dateMs, out), () => written.forEach(applied => applied()))
     this.#window.appended(round.bytes)
-    if (unreadSegment !== undefined && replica.canAppend) replica.cannotRead(unreadSegment as Offset, out)
+    if (replica.canAppend) reportUnread(unread, store().rows, replica, out)
   }
 
   stop (): void {
