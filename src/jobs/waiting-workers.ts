@@ -41,6 +41,8 @@ interface Worker {
   readonly reject: (reason: unknown) => void
   /** Whether the timeout has expired. */
   isExpired: boolean
+  /** Whether the timeout is 0. */
+  readonly isImmediate: boolean
   /** Set after an abort or a stop: ends the wait. */
   end: (() => void) | undefined
   /**
@@ -111,6 +113,7 @@ export class WaitingWorkers {
       resolve,
       reject,
       isExpired: canWait && timeoutMs === 0,
+      isImmediate: timeoutMs === 0,
       end: undefined,
       isRequested: true,
       cancelLeaving: undefined
@@ -251,7 +254,10 @@ export class WaitingWorkers {
         if (!line.workers.has(worker)) continue
         const jobs = found.slice(given, given += worker.count)
         if (jobs.length > 0) this.#remove(line, worker, () => worker.resolve(jobs))
-        else if (!mayHaveMore) {
+        // A storage may return fewer jobs than are ready, so only an empty claim proves that there is none.
+        else if (found.length > 0 && (worker.isExpired || worker.isImmediate) && worker.end === undefined) {
+          line.mustRetry = true
+        } else if (!mayHaveMore) {
           worker.isRequested = false
           if (worker.end !== undefined) this.#remove(line, worker, worker.end)
           else if (worker.isExpired && waiting === undefined) this.#remove(line, worker, () => worker.resolve([]))

@@ -45,7 +45,9 @@ const numberTags = {
   /** How long a job may stay buried. */
   keepFailedMs: 32,
   /** 1 if a tube's rate is a sliding window. */
-  isStrict: 33
+  isStrict: 33,
+  /** How much of a reserved job's TTR has passed, see actors/jobs/inherited-reservations.ts. */
+  usedTtrMs: 39
 } as const
 
 const textTags = {

@@ -276,3 +276,13 @@ t.test('so many may wait, and no more', async t => {
   t.equal(new Set(jobs.map(job => job!.id)).size, 10_000)
   await Promise.all(jobs.map(async job => await queue.delete(job!)))
 })
+
+t.test('reserves that share a claim all get a job, although the storage returns fewer than are ready', async t => {
+  const storage = new MemoryStorage()
+  const claim = storage.claim.bind(storage)
+  storage.claim = async (topics, _, token) => await claim(topics, 1, token)
+  await using queue = await new JobQueue({ storage }).start()
+  await queue.putBatch(['1', '2', '3'].map(body => ({ topic: 'a', body })))
+  const jobs = await Promise.all(Array.from({ length: 4 }, async () => await queue.reserve('a', { timeout: 0 })))
+  t.same(jobs.map(job => job?.id), [1, 2, 3, undefined])
+})

@@ -53,6 +53,17 @@ t.test('a full memory refuses jobs, and everything else goes on', options, async
   t.equal((await storage.put([newJob('a')])).length, 1)
 })
 
+t.test('a claim gets the job of a put that was not awaited', options, async t => {
+  const server = await RedisServer.start(t)
+  const storage = new RedisStorage({ url: server.url })
+  await storage.open()
+  t.teardown(async () => await storage.close())
+  for (const topics of [['a'], ['a'], ['a', 'b']]) {
+    const [ids, jobs] = await Promise.all([storage.put([newJob('a')]), storage.claim(topics, 1, 'token')])
+    t.same(jobs.map(({ id }) => id), ids)
+  }
+})
+
 t.test('an earlier version deletes a job, and knows nothing of its unique id', options, async t => {
   const server = await RedisServer.start(t)
   const storage = new RedisStorage({ url: server.url })

@@ -11,11 +11,12 @@
 import { Operation } from '../../base/domain/acl.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import type { Message } from '../../base/effect.ts'
-import type { Offset } from '../../base/domain/ids.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox, TimerId } from '../../runtime/actor.ts'
+import { reportUnread } from '../pending/row-bodies.ts'
+import { type InheritedReservations, unusedTtr } from './inherited-reservations.ts'
 import { isOwnerOf } from './job-access.ts'
 import { jobBytes } from './job-bodies.ts'
 import { allTubesMax } from './job-limits.ts'
@@ -37,6 +38,8 @@ const waitMsMax = 60_000
  */
 const deniedWaitMsMax = 1000
 const unreadMs = 1000
+/** How often a claim that does not wait looks again while other claims take every job that becomes ready. */
+const looksMax = 2
 
 interface Claim {
   request: ClaimJobs | ClaimJob
@@ -46,7 +49,7 @@ interface Claim {
   bytes: number
   /** The monotonic time at which its jobs were picked. */
   pickedAt: number
-  /** The number of jobs that were picked for this claim and whose reservations are not committed yet. */
+  /** The number of commits that the claim awaits: those of its reservations, or one before it looks again. */
   open: number
   /** Whether the claim has stopped waiting for more jobs. */
   isEnded: boolean
@@ -79,6 +82,7 @@ export interface RateDue extends Message {
 
 export interface ClaimsOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
+  readonly inherited: InheritedReservations
   /** Writes how much of a rate is used. Returns -1, or a busy row that prevents it. */
   readonly recordUsage: (limiter: Limiter) => number
 }
@@ -136,13 +140,7 @@ export class Claims {
     }
     this.#byToken.set(token, claim)
     if (this.#fill(claim, out)) return
-    if (claim.isEnded) {
-      // If the next job has a log entry in flight, retry the claim after that entry is applied.
-      const row = this.#options.tubes().best(tubes)
-      if (!this.#options.busy.has(row)) return this.#settle(claim, out)
-      this.#forget(claim)
-      return this.#options.busy.wait(row, () => this.take(request, out))
-    }
+    if (claim.isEnded) return this.#lookAgain(claim, names, looksMax, out)
     for (const tube of tubes) tube.waiting.add(claim)
     const longestMs = names.length < request.tubes.length ? deniedWaitMsMax : waitMsMax
     claim.timer = out.timer<ClaimOver>(Math.min(waitMs, longestMs), { kind: 'claim-over', token })
@@ -303,6 +301,12 @@ export class Claims {
       return true
     }
     reservations.restart(request.token, deadlineOf)
+    const [unrenewed] = again.filter(reservation => !this.#options.inherited.renew(reservation, out))
+    if (unrenewed !== undefined) {
+      if (busy.has(unrenewed.row)) busy.wait(unrenewed.row, retake)
+      else this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+      return true
+    }
     bodies.read(rows, store(), out, read => {
       // Another replica may be the leader by now, and may have given the jobs to another worker.
       confirm(out, () => {
@@ -323,6 +327,33 @@ export class Claims {
       })
     })
     return true
+  }
+
+  /**
+   * Continues a claim that has found no job and does not wait for one. A job with an entry in flight counts as ready
+   * until that is applied. By then it may be back, or another may be ready, so that the tubes were never empty.
+   */
+  #lookAgain (claim: Claim, names: readonly string[], looksLeft: number, out: Outbox): void {
+    const { replica, busy, tubes } = this.#options
+    const next = tubes().best(claim.tubes)
+    const row = busy.has(next) ? next : looksLeft > 0 ? this.#leavingRow(claim) : undefined
+    if (row === undefined) return this.#settle(claim, out)
+    claim.open++
+    for (const tube of claim.tubes) tubes().drop(tube)
+    busy.wait(row, () => {
+      claim.open--
+      claim.tubes = names.map(name => tubes().get(name))
+      if (claim.isAbandoned) return this.#settle(claim, out)
+      if (this.#fill(claim, out)) return
+      if (replica.canAppend) return this.#lookAgain(claim, names, looksLeft - 1, out)
+      this.#forget(claim)
+      this.#respond(claim.request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+    })
+  }
+
+  /** Returns a ready job of the claim's tubes that was picked for an entry which is not applied yet. */
+  #leavingRow ({ tubes }: Claim): number | undefined {
+    return tubes.map(tube => tube.lastPicked('ready')).find(row => this.#options.busy.has(row))
   }
 
   /** Picks ready jobs for a claim. Returns whether it picked any. */
@@ -387,19 +418,20 @@ export class Claims {
     claim.open--
     // The job returns to its tube a little later, so that it does not block other jobs meanwhile.
     out.timer<JobAgain>(unreadMs, { kind: 'job-again', row, id: rows.id(row) })
-    if (body === undefined) replica.cannotRead(rows.place(row).segment as Offset, out)
+    if (body === undefined) reportUnread([row], rows, replica, out)
     busy.free(row, out)
     this.#resume(claim, out)
   }
 
   #reserve (claim: Claim, row: number, body: Uint8Array, out: Outbox): void {
-    const { entries, store, tubes, busy, recordUsage } = this.#options
+    const { entries, store, tubes, busy, inherited, recordUsage } = this.#options
     const limiter = tubes().limiterOf(row)
     const busyRow = limiter === undefined ? -1 : recordUsage(limiter)
     if (busyRow !== -1) return busy.wait(busyRow, () => this.#reserve(claim, row, body, out))
     const { token } = claim.request
     const attempts = store().rows.jobs!.attempts(row) + 1
-    entries.change(row, { state: RowState.reserved, token, attempts }, () => {
+    const change = { state: RowState.reserved, token, attempts }
+    entries.change(row, inherited.usedMs(row) === 0 ? change : { ...change, ...unusedTtr }, () => {
       claim.open--
       limiter?.started(claim.pickedAt)
       claim.jobs.push({ ...describe(row, store()), body })
@@ -441,7 +473,7 @@ export class Claims {
     // An empty response is correct only if this replica is still the leader, and once the claims that took the last
     // jobs are committed.
     const respondEmpty = (): void => confirm(out, () => this.#respond(request, ErrorCode.NONE, [], out))
-    const row = claim.tubes.map(tube => tube.lastPicked('ready')).find(row => busy.has(row))
+    const row = this.#leavingRow(claim)
     if (row === undefined) respondEmpty()
     else busy.wait(row, respondEmpty)
   }

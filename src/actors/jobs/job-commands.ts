@@ -10,6 +10,7 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { Claim, Claims } from './claims.ts'
 import { finishOperation } from './job-access.ts'
 import type { JobChanges } from './job-changes.ts'
+import type { InheritedReservations } from './inherited-reservations.ts'
 import type { JobParts } from './job-parts.ts'
 import { findJob, outcomeOf } from './job-rows.ts'
 import type { AbandonJobs, ClaimJob, ExtendJob, FinishJob } from './messages.ts'
@@ -18,6 +19,7 @@ import type { Tubes } from './tubes.ts'
 
 export interface JobCommandsOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
+  readonly inherited: InheritedReservations
   readonly claims: Claims
   readonly changes: JobChanges
   readonly receipts: Receipts
@@ -113,7 +115,7 @@ export class JobCommands {
 
   /** @param report  a copy of the request's progress */
   #extend (request: ExtendJob, report: Uint8Array | undefined, out: Outbox): void {
-    const { busy, reservations, progress, responses, deadlineOf } = this.#options
+    const { busy, reservations, inherited, progress, responses, deadlineOf } = this.#options
     const row = this.#rowOf(request, 'jobFinish', Operation.Read)
     if (busy.has(row)) return busy.wait(row, () => this.#extend(request, report, out))
     const reservation = reservations.of(row)
@@ -122,6 +124,9 @@ export class JobCommands {
     }
     reservations.extend(reservation, deadlineOf(row))
     if (report !== undefined) progress.set(row, report)
+    if (!inherited.renew(reservation, out)) {
+      return busy.has(row) ? this.#extend(request, undefined, out) : responses.fail(request, out)
+    }
     // The extension is valid only if this replica is still the leader: a new leader has its own deadline.
     responses.confirm(out, () => {
       const isHeld = reservations.of(row) === reservation && reservation.abandoned === undefined

@@ -25,6 +25,7 @@ import { Claims, type Claim, type ClaimOver, type JobAgain, type RateDue } from 
 import { Debounces } from './debounces.ts'
 import { FlowCancels } from './flow-cancels.ts'
 import { Flows } from './flows.ts'
+import { InheritedReservations } from './inherited-reservations.ts'
 import { JobAccess, type TubeRights } from './job-access.ts'
 import { JobBodies, type JobBodiesRead } from './job-bodies.ts'
 import { JobChanges } from './job-changes.ts'
@@ -97,6 +98,7 @@ export class JobQueue {
   readonly #entries: JobEntries
   readonly #bodies: JobBodies
   readonly #reservations = new Reservations()
+  readonly #inherited: InheritedReservations
   readonly #responses: JobResponses
   readonly #claims: Claims
   readonly #views: JobViews
@@ -157,8 +159,10 @@ export class JobQueue {
       histories: this.#histories
     }
     const receipts = this.#receipts = new Receipts({ ...parts, ...host })
+    const inherited = this.#inherited = new InheritedReservations({ ...parts, ...host })
     const claims: Claims = this.#claims = new Claims({
       ...parts,
+      inherited,
       recordUsage: limiter => limitRows.recordUsage(limiter)
     })
     const results = this.#results = new Results({ ...parts, ...host, removed: (...job) => waiters.removed(...job) })
@@ -177,6 +181,7 @@ export class JobQueue {
     const placement = this.placement = new Placement({
       ...parts,
       claims,
+      inherited,
       views,
       pauses,
       limitRows,
@@ -186,7 +191,14 @@ export class JobQueue {
       flowCancels,
       receipts
     })
-    this.#commands = new JobCommands({ ...parts, claims, changes, receipts, processDue: out => this.#processDue(out) })
+    this.#commands = new JobCommands({
+      ...parts,
+      claims,
+      inherited,
+      changes,
+      receipts,
+      processDue: out => this.#processDue(out)
+    })
     this.#kicks = new Kicks({ ...parts, changes, placement })
   }
 
@@ -246,6 +258,7 @@ export class JobQueue {
     this.placement.stop()
     this.#claims.stop(out)
     this.#responses.stop(out)
+    this.#inherited.stop()
     this.#pauses.stop()
     this.#limitRows.stop()
     this.#newJobs.stop()
@@ -397,6 +410,7 @@ export class JobQueue {
     }
     this.#cancellations.processDue(out)
     this.#flowCancels.processDue(out)
+    this.#inherited.processDue()
     this.#results.processDue()
     this.#receipts.processDue()
     if (this.#claims.isDue || this.#newJobs.isDue || this.#entries.isDue) out.turnEnd()
@@ -415,7 +429,7 @@ export class JobQueue {
     const deadlineMs = (this.#reservations.next?.rank ?? Infinity) - this.#now
     const waitMs = Math.max(
       retryMs,
-      Math.min(deadlineMs, dueMs === Infinity ? Infinity : Math.min(dueMs, checkIntervalMsMax))
+      Math.min(deadlineMs, this.#inherited.waitMs, dueMs === Infinity ? Infinity : Math.min(dueMs, checkIntervalMsMax))
     )
     if (waitMs === Infinity || this.#now + waitMs >= this.#timeAt) return
     if (this.#timer !== undefined) out.cancel(this.#timer)

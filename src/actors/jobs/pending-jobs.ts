@@ -17,6 +17,7 @@ export class PendingJobs extends Pending {
     super({ ...options, holdsJobs: true })
     this.#queue = new JobQueue(options, this.busy, {
       isDiskFull: () => this.space.isShortForClaims,
+      isDiskLow: () => this.space.isShortForDeliveries,
       guardedDateMs: now => this.guardedDateMs(now)
     })
   }

@@ -7,6 +7,7 @@ import type { Outbox } from '../../runtime/actor.ts'
 import type { Cancellations } from './cancellations.ts'
 import type { Claim, Claims } from './claims.ts'
 import type { FlowCancels } from './flow-cancels.ts'
+import type { InheritedReservations } from './inherited-reservations.ts'
 import type { JobParts } from './job-parts.ts'
 import type { JobViews } from './job-views.ts'
 import type { LimitRows } from './limit-rows.ts'
@@ -21,6 +22,7 @@ const rowsPerTurn = 16_384
 
 export interface PlacementOptions extends JobParts {
   readonly tubes: () => Tubes<Claim>
+  readonly inherited: InheritedReservations
   readonly claims: Claims
   readonly views: JobViews
   readonly pauses: Pauses
@@ -94,7 +96,13 @@ export class Placement {
         return tube
       }
       case RowState.reserved:
-        reservations.set(row, rows.id(row), rows.jobs!.token(row), deadlineOf(row))
+        reservations.set(
+          row,
+          rows.id(row),
+          rows.jobs!.token(row),
+          deadlineOf(row) - this.#options.inherited.usedMs(row)
+        )
+        if (!this.#isComplete) this.#options.inherited.add(reservations.of(row)!)
         return this.#placeJob(row)
       case RowState.buried: {
         const tube = this.#placeJob(row)

@@ -1,6 +1,6 @@
 /**
  * The reserved jobs and their deadlines. Deadlines are kept only in memory, so a new leader gives each reservation its
- * full TTR again.
+ * TTR again, less what the log records as used (inherited-reservations.ts).
  */
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'

@@ -10,6 +10,7 @@ import { copied } from '../../base/collections/index-heap.ts'
 import { PagedNumbers } from '../../base/collections/paged-numbers.ts'
 import { bodyHeadBytes } from '../../pending/body.ts'
 import { RowState } from '../../pending/rows.ts'
+import { DueRows } from './due-rows.ts'
 import { ExpiringRows } from './expiring-rows.ts'
 import type { JobParts } from './job-parts.ts'
 import { isResultDropped, outcomeOf, StoredOutcome } from './job-rows.ts'
@@ -19,6 +20,8 @@ import { NewestBodies } from './newest-bodies.ts'
 const removalsPerTurn = 8192
 /** Expired jobs are removed together at multiples of this time, to save commits. Until then they are hidden. */
 const sweepMs = 250
+/** A job that seems to have ended further in the future than this was dated by another clock. */
+const skewMsMax = 60_000
 const newestBytesMax = 8 << 20
 const pieceBytes = 256 * 1024
 const noResult = new Uint8Array(0)
@@ -36,6 +39,8 @@ export interface Ending extends Pick<FinishJob, 'token' | 'result' | 'resultDrop
 export interface ResultsHost {
   /** Whether the disk has space only for ending reservations. */
   readonly isDiskFull: () => boolean
+  /** Whether the remaining space is needed to reserve jobs and to free old segments. */
+  readonly isDiskLow: () => boolean
   /** Returns the date, ignoring an unconfirmed forward jump, because an expired result cannot be restored. */
   readonly guardedDateMs: (now: number) => number
 }
@@ -50,6 +55,13 @@ export class Results {
   readonly totals = { dropped: 0, evicted: 0 }
   readonly #options: ResultsOptions
   #expiring: ExpiringRows
+  /**
+   * The jobs that seem to have ended in the future, by their monotonic expiry. Either clock may be the wrong one, so
+   * they keep their dates, and get their whole time from when this leader noticed.
+   */
+  #misdated = new DueRows()
+  /** The most that the date has been ahead of the monotonic clock since all jobs were checked. */
+  #clockOffsetMs = -Infinity
   /** By row. The size is kept here because the store reports a row's end after removing it. */
   #statuses = new Uint8Array(0)
   #sizes = new Uint32Array(0)
@@ -76,6 +88,9 @@ export class Results {
   }
   /** The time until {@link processDue} has work to do. */
   get waitMs (): number {
+    return Math.min(this.#datedWaitMs, this.#misdated.nextDue - this.#options.now())
+  }
+  get #datedWaitMs (): number {
     const { soonest } = this.#expiring
     if (soonest === -1) return Infinity
     return this.#isOverBudget ? 0 : Math.ceil(this.#options.rows().due(soonest) / sweepMs) * sweepMs - this.#dateMs
@@ -89,11 +104,11 @@ export class Results {
 
   /** Writes the entry that makes a job done. Ending a reservation must always work, so the result may be dropped. */
   store (row: number, ending: Ending, committed: () => void): void {
-    const { entries, dateMs, jobLimits, isDiskFull } = this.#options
+    const { entries, dateMs, jobLimits, isDiskLow } = this.#options
     const rows = this.#options.rows()
     const { outcome, token, result: wanted = noResult, lastError } = ending
     const isDropped = ending.resultDropped === true ||
-      (wanted.length > 0 && (isDiskFull() || this.#neededBytes + wanted.length > jobLimits.resultsBytesMax))
+      (wanted.length > 0 && (isDiskLow() || this.#neededBytes + wanted.length > jobLimits.resultsBytesMax))
     const result = isDropped ? noResult : wanted
     const { length } = result
     const keepMs = rows.optional.number(row, 'keepMs')
@@ -157,6 +172,7 @@ export class Results {
     this.#bytes += bytes
     if (status === Status.needed) this.#neededBytes += bytes
     else this.#expiring.add(row)
+    this.#checkDate(row, this.#dateMs)
   }
 
   /** Called when a row was removed. */
@@ -170,11 +186,13 @@ export class Results {
 
   /** Removes the jobs that have expired, and then the oldest while results exceed their budget. */
   processDue (): void {
-    const { busy } = this.#options
+    const { busy, now } = this.#options
+    if (this.#expiring.count > 0) this.#watchClock()
     for (let left = removalsPerTurn; left > 0 && this.waitMs <= 0; left--) {
       const { soonest, oldest } = this.#expiring
-      const isEvicting = this.#isOverBudget && !this.isExpired(soonest)
-      const row = isEvicting ? oldest : soonest
+      const isMisdated = this.#misdated.nextDue <= now()
+      const isEvicting = !isMisdated && this.#isOverBudget && !this.isExpired(soonest)
+      const row = isMisdated ? this.#misdated.first : isEvicting ? oldest : soonest
       if (busy.has(row)) {
         this.#takeOut(row)
         busy.wait(row, outcome => {
@@ -206,6 +224,7 @@ export class Results {
     const status = this.#statuses[from] ?? Status.none
     if (status === Status.none) return
     if (status === Status.expiring) this.#expiring.replace(from, to)
+    this.#misdated.move(from, to)
     this.#statuses[to] = status
     this.#sizes[to] = this.#sizes[from]!
     this.#cacheNumbers.set(to, this.#cacheNumbers.get(from))
@@ -215,11 +234,13 @@ export class Results {
 
   /** Releases memory after a burst. */
   shrink (): void {
+    this.#misdated.shrink(this.#options.rows().end)
     if (this.#statuses.length > 2 * this.#options.rows().end) this.#resize()
   }
 
   stop (): void {
     this.#expiring = new ExpiringRows(this.#options.rows)
+    this.#misdated = new DueRows()
     this.#resize(0)
     this.#bytes = this.#neededBytes = 0
     this.#newest.clear()
@@ -235,6 +256,24 @@ export class Results {
     return this.#expiring.count > resultsMax || this.#bytes > resultsBytesMax
   }
 
+  /** Checks the dates of all jobs if the clock was set back. */
+  #watchClock (): void {
+    const dateMs = this.#dateMs
+    const offsetMs = dateMs - this.#options.now()
+    const isSetBack = offsetMs < this.#clockOffsetMs - skewMsMax
+    if (isSetBack || offsetMs > this.#clockOffsetMs) this.#clockOffsetMs = offsetMs
+    if (!isSetBack) return
+    for (let row = 0; row < this.#statuses.length; row++) this.#checkDate(row, dateMs)
+  }
+
+  #checkDate (row: number, dateMs: number): void {
+    if (this.#statuses[row] !== Status.expiring) return
+    const { rows, now } = this.#options
+    const keepMs = rows().optional.number(row, 'keepMs')
+    if (rows().due(row) - keepMs <= dateMs + skewMsMax || this.#misdated.has(row)) return
+    this.#misdated.set(row, now() + keepMs + sweepMs)
+  }
+
   #takeOut (row: number): void {
     const status = this.#statuses[row] ?? Status.none
     if (status === Status.none) return
@@ -242,6 +281,7 @@ export class Results {
     this.#bytes -= this.#sizes[row]!
     if (status === Status.needed) this.#neededBytes -= this.#sizes[row]!
     else this.#expiring.remove(row)
+    this.#misdated.delete(row)
   }
 
   #resize (size = 2 ** Math.ceil(Math.log2(this.#options.rows().end))): void {

@@ -77,6 +77,8 @@ export class RedisStorage implements JobStorage {
   readonly #successors = new SuccessorWatch(async topic => await this.#topics.run('settleSuccessors', topic, []) === 1)
   readonly #statuses = new TurnBatch((jobs: PolledJob[]) => this.#results.statuses(jobs))
   #connection: RedisConnection | undefined
+  /** Defined while the latest put waits for its ids, and has not sent its jobs. */
+  #drawing: Promise<unknown> | undefined
   // `open` creates these.
   #topics!: RedisTopics
   #results!: RedisResults
@@ -137,10 +139,15 @@ export class RedisStorage implements JobStorage {
     const { registry } = this.#topics
     const topics = topicsOf(jobs)
     // The ids are drawn at once, because they give debounced puts their order.
-    const [, ids] = await Promise.all([
+    const drawing = this.#drawing = Promise.all([
       jobs.some(({ keepMs, debounceId }) => (keepMs ?? debounceId) !== undefined) && this.#results.upgrade(),
       registry.newIds(jobs.length, topics)
     ])
+    const drawn = (): void => {
+      if (this.#drawing === drawing) this.#drawing = undefined
+    }
+    drawing.then(drawn, drawn)
+    const [, ids] = await drawing
     const added: AddedJob[] = []
     const puts = this.#topics.groups([...jobs.keys()], index => jobs[index]!.topic).map(async indexes => {
       const words: Argument[] = []
@@ -160,6 +167,12 @@ export class RedisStorage implements JobStorage {
   }
 
   async claim (topics: readonly string[], count: number, token: string): Promise<StoredJob[]> {
+    // A claim must not overtake an earlier put. In an outage it fails with that put, so as not to wait twice.
+    if (this.#drawing !== undefined) {
+      await this.#drawing.catch((error: RingMQError) => {
+        if (error.code === 'UNAVAILABLE') throw error
+      })
+    }
     if (topics.length === 1) return await this.#claim(topics[0]!, count, token)
     for (let left = claimTriesMax; left > 0; left--) {
       const shares = await this.#shares(topics, count)

@@ -141,3 +141,17 @@ t.test('a peek at a job that cannot be read is refused', async t => {
   t.match(await jobs.call(peek), { errorCode: ErrorCode.KAFKA_STORAGE_ERROR })
   await jobs.done()
 })
+
+t.test('a claim is not empty if a job became ready before the last one was taken', async t => {
+  const jobs = await setUp()
+  await jobs.put('first')
+  const commit = await jobs.holdCommits()
+  jobs.send(jobs.putRequest('second'))
+  await jobs.cluster.run(5)
+  const claims = [jobs.send(jobs.claimRequest()), jobs.send(jobs.claimRequest())]
+  await jobs.cluster.run(5)
+  await commit()
+  await jobs.cluster.until(() => claims.every(reply => reply() !== undefined), 'both have a response')
+  t.same(claims.map(reply => reply().jobs[0]?.id), [1, 2])
+  await jobs.done()
+})

@@ -267,3 +267,36 @@ for (
     t.same(await statuses(jobs, id), ['buried'])
   })
 }
+
+t.test('results leave the space that reservations need', async t => {
+  const { floorBytesMin } = spaceLimits
+  spaceLimits.floorBytesMin = 1 << 20
+  t.teardown(() => Object.assign(spaceLimits, { floorBytesMin }))
+  const jobs = await setUp({ initial: [1], config: { segmentBytesMax: 1 << 18 } })
+  const { disk } = jobs.leader
+  for (let i = 0; i < 80; i++) await kept(jobs, 'a')
+  disk.capacity = disk.usedBytes + (2 << 20)
+  for (let i = 0; i < 80; i++) {
+    await complete(jobs, 'a', 'x'.repeat(40_000))
+    await jobs.cluster.run(10)
+  }
+  t.match(countsOf(jobs), { ready: 0, reserved: 0 })
+  t.ok(countsOf(jobs).resultBytes > 1 << 20, 'results were kept while there was space')
+  t.same(await statuses(jobs, 80), ['completed dropped'])
+  await jobs.done()
+})
+
+t.test('a result that was stored while the clock was ahead expires after the correction', async t => {
+  for (const restarts of [false, true]) {
+    const jobs = await open(t)
+    const id = await kept(jobs, 'a', 10_000)
+    jobs.cluster.aheadMs = 24 * hourMs
+    await complete(jobs, 'a')
+    jobs.cluster.aheadMs = 0
+    if (restarts) await jobs.restart()
+    await jobs.cluster.run(9000)
+    t.same(await statuses(jobs, id), ['completed a!'])
+    await jobs.cluster.run(3000)
+    t.same(await statuses(jobs, id), ['unknown'])
+  }
+})

@@ -28,7 +28,7 @@ export async function killAmongWorkers (stage: Stage): Promise<string> {
       Array.from({ length: Math.ceil(workers / workersPerProducer) }, async () => await clients.produce(count))
     )
     await drained(clients, ['ready', 'delayed'])
-    // The jobs of a dead broker's workers need a whole TTR under one leader, and brokers die more often than that.
+    // The jobs of a dead broker's workers return sooner once the leader stays.
     await killer.end()
     await drained(clients, ['ready', 'delayed', 'reserved', 'buried'])
   } finally {
