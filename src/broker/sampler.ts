@@ -242,7 +242,7 @@ function sampleTubes (
       sample.set(`tube.${state}`, tube[state], name)
     }
     sample.set('tube.oldestReady', tube.oldestReadyMs / 1000, name)
-    sample.set('isPaused.tube', Number(tube.pauseLeftMs > 0), name)
+    sample.set('isHeld.tube', Number(tube.pauseLeftMs > 0 || tube.heldBy !== undefined), name)
     if (before === undefined) continue
     for (const counter of ['put', 'deleted'] as const) {
       // The counters of a tube start again when it has been empty, and with each leader.

@@ -199,11 +199,12 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       severity: 'warning',
       resource: 'tube',
       reporter: 'leader',
-      condition: `A ready job has waited more than ${span(jobWait)} in a tube that is not paused`,
-      remedy: 'Start more workers, unless "ringmq jobs limit TUBE" shows that a limit holds the jobs back.',
+      condition: `A ready job has waited more than ${span(jobWait)} in a tube that no pause or limit holds back`,
+      remedy: 'Start more workers.',
       forMs: 0,
-      promql: `max by (job, tube) (ringmq_tube_oldest_ready_seconds > ${jobWait} and ringmq_tube_paused == 0)`,
-      check: above('tube.oldestReady', jobWait, (sample, tube) => sample.get('isPaused.tube', tube) === 0),
+      promql: `max by (job, tube) (ringmq_tube_oldest_ready_seconds > ${jobWait} and ringmq_tube_paused == 0 ` +
+        'unless ringmq_tube_limited == 1)',
+      check: above('tube.oldestReady', jobWait, (sample, tube) => sample.get('isHeld.tube', tube) === 0),
       summary: (tube, seconds) => `A job in tube ${tube} has waited ${span(seconds)} for a worker`
     },
     DeadLetters: {

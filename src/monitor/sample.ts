@@ -9,7 +9,7 @@ type RuleInput =
   'deadLetters.topic' |
   'lagGrowth.group' |
   'idleSeconds.group' |
-  'isPaused.tube' |
+  'isHeld.tube' |
   'hasNoController' |
   'offline' |
   'quarantined' |

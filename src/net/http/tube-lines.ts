@@ -31,6 +31,11 @@ export const tubeMetrics: readonly TubeMetric[] = [
     value: ({ pauseLeftMs }) => pauseLeftMs > 0 ? 1 : 0
   },
   {
+    name: 'limited',
+    help: 'Whether a limit holds back all ready jobs, so that more workers would not help',
+    value: ({ limits, heldBy }) => limits && Number(heldBy !== undefined)
+  },
+  {
     name: 'at_concurrency_limit',
     help: 'Whether ready jobs wait because the tube has as many reservations as it may',
     value: ({ limits, heldBy }) => limits && Number(heldBy === 'concurrency')

@@ -145,7 +145,8 @@ t.test('tubes of the job queue', async t => {
     ...facts,
     tubes: { tubes: [limited], omitted: 0 }
   })
-  t.same(page.text.match(/^ringmq_tube_(at|keys|exhausted).*$/gm), [
+  t.same(page.text.match(/^ringmq_tube_(limited|at|keys|exhausted).*$/gm), [
+    'ringmq_tube_limited{tube="d"} 1',
     'ringmq_tube_at_concurrency_limit{tube="d"} 0',
     'ringmq_tube_at_rate_limit{tube="d"} 1',
     'ringmq_tube_keys{tube="d"} 12',
