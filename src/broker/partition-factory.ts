@@ -242,8 +242,10 @@ export class PartitionFactory {
   async #make (spec: PartitionSpec, fresh: boolean): Promise<Actor> {
     const { context, clock, logs, logger, metrics: row, replicas, scans, topics } = this.#options
     const { topicId, topic, partition } = spec
+    // A manual date falls behind the real one, with which clients stamp their messages.
+    const defaults = clock instanceof ManualClock && { 'message.timestamp.after.max.ms': `${Number.MAX_SAFE_INTEGER}` }
     const configOf = (settings: Readonly<Record<string, string>>): PartitionConfig =>
-      partitionConfig(context.init.config, settings)
+      partitionConfig(context.init.config, { ...defaults, ...settings })
     const config = configOf(spec.config)
     const Jobs = heldBy(spec) === jobsTopic.holds ? await this.#options.pendingJobs() : undefined
     // A replica added later replays the group's history from the start. It passes obsolete configurations, which may

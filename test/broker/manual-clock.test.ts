@@ -114,3 +114,16 @@ t.test('other brokers go by the clock of the system', async t => {
     await t.rejects(clock.advance('1d'), { message: /the broker uses the system clock; .*clock: 'manual'/ })
   }
 })
+
+t.test('a date that has fallen behind its clients rejects their messages only if the topic asks for it', async t => {
+  const broker = await openBroker(t, { clock: 'manual' })
+  const { kafka, admin } = await openKafka(t, broker.address)
+  const configEntries = [{ name: 'message.timestamp.after.max.ms', value: '1000' }]
+  await admin.createTopics({ topics: [{ topic: 'plain' }, { topic: 'strict', configEntries }] })
+  const producer = kafka.producer()
+  await producer.connect()
+  const messages = [{ value: 'x', timestamp: String(broker.clock.now + day) }]
+  t.match(await producer.send({ topic: 'plain', messages }), [{ baseOffset: '0' }])
+  await t.rejects(producer.send({ topic: 'strict', messages }), { message: /timestamp/ })
+  await producer.disconnect()
+})
