@@ -125,7 +125,7 @@ t.test('a reader reports a recreated topic, and then reads it from the beginning
   await put(raw, ['a', 'b'])
   const reader = client.reader({ topic: 'numbers', from: 'latest' })
   const first = async (): Promise<string | undefined> => {
-    for await (const { value } of reader) return String(value)
+    for await (const { value } of reader) if (value !== null) return String(value)
   }
   t.equal(await reader.position(0), 2)
   await recreate(raw)
