@@ -117,12 +117,13 @@ groups:
           summary: The lag of a consumer group that was active within 24 h keeps rising, and exceeds 60 s
           description: The consumers are gone, stuck or too slow. Check them, or add more. Delete a group that is not needed.
       - alert: RingMQJobsWaiting
-        expr: max by (job, tube) (ringmq_tube_oldest_ready_seconds > 300 and ringmq_tube_paused == 0)
+        expr: max by (job, tube) (ringmq_tube_oldest_ready_seconds > 300 and ringmq_tube_paused == 0 unless ringmq_tube_limited
+          == 1)
         labels:
           severity: warning
         annotations:
-          summary: A ready job has waited more than 5 min in a tube that is not paused
-          description: Start more workers, unless "ringmq jobs limit TUBE" shows that a limit holds the jobs back.
+          summary: A ready job has waited more than 5 min in a tube that no pause or limit holds back
+          description: Start more workers.
       - alert: RingMQDeadLetters
         expr: increase(ringmq_dead_letters_total[15m]) > 0
         labels:
@@ -154,6 +155,14 @@ groups:
         annotations:
           summary: A transaction is open for longer than the maximum timeout
           description: It blocks read-committed consumers. Check that all partitions of __transactions have a leader.
+      - alert: RingMQIncompleteChain
+        expr: ringmq_certificate_chains_incomplete > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A listener's certificate seems to lack an intermediate
+          description: "\"ringmq security status\" names the file and the issuer. Append the issuer's certificate."
       - alert: RingMQCertificateExpires
         expr: (ringmq_certificate_expiry_seconds > 0) - time() < 1209600
         for: 1m
@@ -170,6 +179,14 @@ groups:
         annotations:
           summary: A changed file in security.dir is invalid
           description: '"ringmq security status" names the file. Repair it, because it would prevent the next start.'
+      - alert: RingMQLoginUnavailable
+        expr: ringmq_logins_unavailable > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: A configured way to log in admits nobody
+          description: '"ringmq security status" and the log of the broker name the cause.'
       - alert: RingMQFailedLogins
         expr: 60 * rate(ringmq_logins_total{outcome="rejected"}[1m]) > 30
         for: 1m
