@@ -22,8 +22,10 @@ const stalledMsMax = 60_000
 export interface HttpClient {
   readonly connection: Connection
   readonly listener: ListenerConfig
-  /** Names the client, and ends its time limit for a login. Returns whether the broker has capacity for it. */
-  readonly admit?: ((caller: Caller) => boolean) | undefined
+  /** Names the client, and ends its time limit for a login. */
+  readonly admit?: ((caller: Caller) => void) | undefined
+  /** Whether the connection is above a limit, so that the API serves only the administrator. */
+  readonly isSurplus?: boolean
 }
 
 export interface HttpExchange {

@@ -91,8 +91,13 @@ export class HttpServer {
   }
 
   /** Serves a connection from its first bytes on, which are borrowed. */
-  serve (connection: Connection, first: Uint8Array, listener: ListenerConfig, admit?: HttpClient['admit']): void {
-    const stream = new ConnectionStream({ connection, listener, admit }, this.#limits.requestMsMax)
+  serve (
+    connection: Connection,
+    first: Uint8Array,
+    listener: ListenerConfig,
+    admission?: Pick<HttpClient, 'admit' | 'isSurplus'>
+  ): void {
+    const stream = new ConnectionStream({ connection, listener, ...admission }, this.#limits.requestMsMax)
     connection.takeOver(stream)
     stream.receive(first)
     this.#server ??= this.#open()

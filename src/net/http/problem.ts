@@ -10,6 +10,11 @@ export interface Problem {
   readonly members?: object
 }
 
+export const tooManyConnections: Problem = {
+  status: 503,
+  detail: 'the broker has too many connections; its log names the limit'
+}
+
 /** Responds, and ends the connection. */
 export function respondWithProblem ({ request, response, stream }: HttpExchange, problem: Problem): void {
   const { status, detail, headers = {}, members } = problem

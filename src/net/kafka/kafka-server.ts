@@ -19,7 +19,7 @@ import { advertise, apis } from '../../protocol/apis.ts'
 import { readRequest, readRequestHeader, type RequestHeader } from '../../protocol/frame.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
-import { adminPrincipal, type Caller } from '../../security/caller.ts'
+import type { Caller } from '../../security/caller.ts'
 import type { PreparedHandle } from '../client-socket.ts'
 import type { Connection } from '../connection.ts'
 import type { ConnectedClient } from '../gateway/client-reports.ts'
@@ -37,11 +37,13 @@ import { handleWithQuotas } from './throttling.ts'
 export type KafkaServerOptions = RequestOptions & ConnectionOptions
 
 export interface HttpPort {
-  /**
-   * Serves the connection as HTTP from its first bytes on.
-   * @param admit  called before a request for the console is served; returns whether the connection limits allow it
-   */
-  serve(connection: Connection, first: Uint8Array, listener: ListenerConfig, admit: (caller: Caller) => boolean): void
+  /** Serves the connection as HTTP from its first bytes on, and calls `admit` before each request for the console. */
+  serve(
+    connection: Connection,
+    first: Uint8Array,
+    listener: ListenerConfig,
+    admission: { readonly admit: (caller: Caller) => void, readonly isSurplus: boolean }
+  ): void
 }
 
 export class KafkaServer implements ProtocolServer, SessionHost, RequestContext {
@@ -144,13 +146,12 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   }
 
   handleHttp (session: Session, first: Uint8Array): void {
-    const admit = (caller: Caller): boolean => {
+    const admit = (caller: Caller): void => {
       session.caller = caller
       session.login?.endDeadline()
-      return caller.principal === adminPrincipal || !this.connections.isSurplus(session)
     }
     const { connection, listener } = session
-    this.#http.serve(connection, first, listener, admit)
+    this.#http.serve(connection, first, listener, { admit, isSurplus: this.connections.isSurplus(session) })
   }
 
   // ---- requests

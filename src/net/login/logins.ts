@@ -29,7 +29,7 @@ import type { Connection } from '../connection.ts'
 import { CheckQueue, type CheckQueueParts } from './check-queue.ts'
 import { Passwords, type StoredUsers } from './passwords.ts'
 import { Tokens } from './tokens.ts'
-import type { Verdict } from './verdict.ts'
+import { surplusReason, type Verdict } from './verdict.ts'
 
 /** A rejection takes at least this long. That slows guessing, and hides how long the check itself took. */
 const failureMs = 100
@@ -66,6 +66,11 @@ export interface AttemptOptions {
   readonly mayBeStale?: boolean
   /** The principal that the connection already has, and must keep. */
   readonly principal?: string | undefined
+  /**
+   * Whether the connection is above a limit. Only the administrator's password is then checked, which is too long to
+   * guess, so that a quota on connections also limits the guesses at all others.
+   */
+  readonly isSurplus?: boolean | undefined
 }
 
 export interface Users extends StoredUsers {
@@ -152,12 +157,12 @@ export class Logins {
 
   async byPassword (origin: Origin, credentials: PlainCredentials, options?: AttemptOptions): Promise<LoginResult> {
     const attempt: Attempt = { ...options, origin, mechanism: 'PLAIN' }
-    return await this.#decide(attempt, async () => await this.#checkPassword(origin, credentials))
+    return await this.#decide(attempt, async () => await this.#checkPassword(attempt, credentials))
   }
 
   async byToken (origin: Origin, token: string, options?: AttemptOptions): Promise<LoginResult> {
     const attempt: Attempt = { ...options, origin, mechanism: 'OAUTHBEARER' }
-    return await this.#decide(attempt, async () => await this.#checkToken(origin, token))
+    return await this.#decide(attempt, async () => await this.#checkToken(attempt, token))
   }
 
   /** Ends a sign-in through the identity provider. Its verified claims give the principal that a token's would. */
@@ -178,7 +183,7 @@ export class Logins {
     if (isScram(mechanism)) return async first => await this.#challenge(attempt, mechanism, first)
     const check = mechanism === 'PLAIN' ? this.#checkPlain : this.#checkBearer
     return async message => {
-      const result = await this.#decide(attempt, async () => await check(origin, message))
+      const result = await this.#decide(attempt, async () => await check(attempt, message))
       // RFC 7628 reports a rejected token in a challenge. The login fails whatever the client responds.
       return mechanism === 'OAUTHBEARER' && result.kind === 'rejected'
         ? { kind: 'challenge', message: bearerRejection, next: async () => result }
@@ -229,6 +234,9 @@ export class Logins {
       return withMessage(await this.#decide(attempt, () => verdictOnError(error)), noBytes)
     }
     const { user } = server
+    if (attempt.isSurplus === true && user !== adminUser) {
+      return withMessage(await this.#decide(attempt, () => ({ ...surplus, principal: principalOf(user) })), noBytes)
+    }
     const verifier = this.#passwords.verifier(user, mechanism)
     // The challenge may use an outdated verifier even if the users are current by the time of the proof.
     const isTemporary = !this.#parts.users.isCurrent && user !== adminUser
@@ -244,20 +252,21 @@ export class Logins {
     return { kind: 'challenge', message: server.challenge(verifier), next }
   }
 
-  readonly #checkPlain = async (origin: Origin, message: Uint8Array): Promise<Verdict> =>
-    await this.#checkPassword(origin, readPlain(message))
+  readonly #checkPlain = async (attempt: Attempt, message: Uint8Array): Promise<Verdict> =>
+    await this.#checkPassword(attempt, readPlain(message))
 
-  readonly #checkBearer = async (origin: Origin, message: Uint8Array): Promise<Verdict> => {
+  readonly #checkBearer = async (attempt: Attempt, message: Uint8Array): Promise<Verdict> => {
     const { token, actsAs } = readBearer(message)
-    const verdict = await this.#checkToken(origin, token)
+    const verdict = await this.#checkToken(attempt, token)
     const isSelf = actsAs === '' || [actsAs, `oauth:${actsAs}`].map(principalOf).includes(verdict.principal)
     return isSelf || verdict.failure !== undefined ? verdict : { ...verdict, failure: 'a user cannot act as another' }
   }
 
-  async #checkPassword (origin: Origin, credentials: PlainCredentials): Promise<Verdict> {
+  async #checkPassword ({ origin, isSurplus }: Attempt, credentials: PlainCredentials): Promise<Verdict> {
     const { user, password } = credentials
     const passwords = this.#passwords
     const principal = principalOf(user)
+    if (isSurplus === true && user !== adminUser) return { ...surplus, principal }
     if (passwords.isConfirmed(credentials)) return { principal }
     const isTemporary = !this.#parts.users.isCurrent && user !== adminUser
     const bytes = user.length + password.length
@@ -278,7 +287,8 @@ export class Logins {
     return { principal: principalOf(user), failure: cause + doubt, isTemporary }
   }
 
-  async #checkToken (origin: Origin, token: string): Promise<Verdict> {
+  async #checkToken ({ origin, isSurplus }: Attempt, token: string): Promise<Verdict> {
+    if (isSurplus === true) return surplus
     const claim = this.#options.listeners.find(({ name }) => name === origin.listener)?.tokenName
     const check = async (): Promise<Verdict> => await this.#tokens.check(token, claim)
     const { files, sleep } = this.#parts
@@ -308,6 +318,8 @@ export class Logins {
       const { principal, expiresAtMs = Infinity } = verdict
       return { kind, caller: callerOf(attempt.origin, principal, attempt.mechanism), expiresAtMs }
     }
+    // Nothing was checked, and a connection that lingers could displace the administrator's.
+    if (verdict.failure === surplusReason) return { kind }
     await this.#parts.sleep(Math.max(0, startMs + failureMs - this.#clock.monotonicMs()))
     return { kind }
   }
@@ -332,6 +344,7 @@ export class Logins {
   }
 }
 
+const surplus: Verdict = { principal: '', failure: surplusReason, isTemporary: true }
 const overloaded: Verdict = { principal: '', failure: 'too many logins are waiting', isTemporary: true }
 
 const usesPassword = (mechanism: LoginMechanism): boolean => mechanism === 'PLAIN' || isScram(mechanism)

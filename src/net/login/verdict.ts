@@ -12,3 +12,5 @@ export interface Verdict {
   /** The wall-clock time at which the credentials expire, if they do. */
   readonly expiresAtMs?: number
 }
+
+export const surplusReason = 'the broker or the address has too many connections'

@@ -73,7 +73,7 @@ export class Server implements ConnectionOwner {
   }
 
   handleHttp (connection: Connection, first: Uint8Array): void {
-    this.#http.serve(connection, first, plainListener, () => true)
+    this.#http.serve(connection, first, plainListener, { admit: () => {} })
     first.fill(0) // as the next read would
   }
 

@@ -6,11 +6,11 @@ import { formatAddress } from '../../../base/address.ts'
 import { callbackPath, pathPrefixOf, signInPath } from '../../../base/public-url.ts'
 import { SharedPool } from '../../../base/shared-pool.ts'
 import { consoleLevel } from '../../../base/versions.ts'
-import { anonymousCaller, originOf } from '../../../security/caller.ts'
+import { adminPrincipal, anonymousCaller, originOf } from '../../../security/caller.ts'
 import type { Delegation, LocalSocket } from '../../../security/delegation.ts'
 import type { MetadataCache } from '../../gateway/metadata-cache.ts'
 import type { HttpExchange } from '../connection-stream.ts'
-import { type Problem, respondWithProblem } from '../problem.ts'
+import { type Problem, respondWithProblem, tooManyConnections } from '../problem.ts'
 import { hostProblem, originProblem, proxyProblem } from './browser-safety.ts'
 import type { ConsoleLogins, Login } from './console-logins.ts'
 import { bodyBytesMax, Forwarder, tooLarge } from './forwarder.ts'
@@ -134,9 +134,8 @@ export class ConsoleGate {
     const isProven = caller.mechanism !== 'none' && caller.mechanism !== 'listener'
     const problem = isProven ? undefined : this.#hostProblem(exchange)
     if (problem !== undefined || stream.destroyed) return problem
-    if (!stream.client.admit!(caller)) {
-      return { status: 503, detail: 'the broker has too many connections; its log names the limit' }
-    }
+    if (stream.client.isSurplus === true && caller.principal !== adminPrincipal) return tooManyConnections
+    stream.client.admit!(caller)
     if (!this.#mayKeep(exchange, caller.principal)) response.setHeader('connection', 'close')
     const fail = this.#forwarder.forward(exchange, { caller, hasCookie, broker, dialAt, pathPrefix: this.#pathPrefix })
     if (logins !== undefined) {

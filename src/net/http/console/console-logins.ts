@@ -8,7 +8,7 @@ import { adminPrincipal, type Caller, originOf } from '../../../security/caller.
 import type { LoginResult, Logins } from '../../login/logins.ts'
 import type { HttpExchange } from '../connection-stream.ts'
 import { challenges, logInByHeader, type Scheme, schemesOf } from '../http-guard.ts'
-import type { Problem } from '../problem.ts'
+import { type Problem, tooManyConnections } from '../problem.ts'
 import { usesHttps } from './browser-safety.ts'
 import type { Cookies } from './cookies.ts'
 
@@ -45,12 +45,12 @@ export class ConsoleLogins {
 
   async identify (exchange: HttpExchange): Promise<Login | Problem> {
     const { logins, audit } = this.#parts
-    const { connection, listener } = exchange.stream.client
+    const { connection, listener, isSurplus } = exchange.stream.client
     const { authorization, cookie } = exchange.request.headers
     const implied = logins.identify(connection, listener)
     const schemes = schemesOf(listener, implied)
     let login: Login = { caller: implied, hasCookie: false, expiresAtMs: Infinity }
-    const result = await logInByHeader(logins, implied, schemes, authorization)
+    const result = await logInByHeader(logins, implied, schemes, authorization, { isSurplus })
     if (result === undefined) {
       const known = this.#cookies.read(cookie, implied, this.#isSecure(exchange))
       const isOffered = schemes.includes(known?.caller.mechanism === 'OAUTHBEARER' ? 'bearer' : 'basic')
@@ -72,7 +72,7 @@ export class ConsoleLogins {
   /** Checks the fields of the login form. @returns the value of `Set-Cookie` */
   async logIn (exchange: HttpExchange, { user, password, token }: Record<string, unknown>): Promise<string | Problem> {
     const { logins } = this.#parts
-    const { connection, listener } = exchange.stream.client
+    const { connection, listener, isSurplus } = exchange.stream.client
     const origin = originOf(connection, listener.name)
     const hasPassword = typeof user === 'string' && typeof password === 'string'
     if (hasPassword === (typeof token === 'string')) {
@@ -83,8 +83,8 @@ export class ConsoleLogins {
       return this.#unauthorized(exchange, `this listener does not accept a ${formFields[scheme]}`)
     }
     const result = hasPassword
-      ? await logins.byPassword(origin, { user, password })
-      : await logins.byToken(origin, token as string)
+      ? await logins.byPassword(origin, { user, password }, { isSurplus })
+      : await logins.byToken(origin, token as string, { isSurplus })
     return result.kind === 'accepted'
       ? this.#cookies.issue(result, this.#isSecure(exchange))
       : this.#failureOf(exchange, result)
@@ -119,7 +119,8 @@ export class ConsoleLogins {
   }
 
   #failureOf (exchange: HttpExchange, { kind }: LoginResult): Problem {
-    return kind === 'rejected' ? this.#unauthorized(exchange, 'the credentials are not valid') : unavailable
+    if (kind === 'rejected') return this.#unauthorized(exchange, 'the credentials are not valid')
+    return exchange.stream.client.isSurplus === true ? tooManyConnections : unavailable
   }
 
   #unauthorized ({ request, stream: { client: { connection, listener } } }: HttpExchange, text: string): Problem {

@@ -24,6 +24,7 @@ import { adminPrincipal, type Caller } from '../../../security/caller.ts'
 import type { Gateway } from '../../gateway/gateway.ts'
 import type { Accepted, Conversation, Logins, SaslStep } from '../../login/logins.ts'
 import type { ConnectionMemory, RequestMemory } from '../../login/request-memory.ts'
+import { surplusReason } from '../../login/verdict.ts'
 import { Exchange, type SavedLogin, type Session, type SessionLogin } from '../session.ts'
 import type { Strangers } from './strangers.ts'
 
@@ -183,7 +184,7 @@ export class SaslLogin implements SessionLogin {
       return this.#close('the client began a second login that does not renew its first')
     }
     const principal = this.#isLoggedIn ? caller.principal : undefined
-    this.#conversation = this.#parts.logins.converse(caller, mechanism, { principal })
+    this.#conversation = this.#parts.logins.converse(caller, mechanism, { principal, isSurplus: this.#parts.isSurplus })
     this.#isBare = exchange.version === 0
     respond(ErrorCode.NONE)
     return true
@@ -275,7 +276,7 @@ export class SaslLogin implements SessionLogin {
     }
     if (caller.mechanism === 'none') this.#cleanups.defer(audit.insecure({ kind: 'anonymous-client', ...where }))
     const failure = this.#parts.isSurplus === true && caller.principal !== adminPrincipal
-      ? 'the broker or the address has too many connections'
+      ? surplusReason
       : throttle?.logIn(caller.principal)
     if (failure === undefined) connection.limitFrames()
     else {
