@@ -9,17 +9,18 @@ import { MetricRow, metrics } from '../base/metrics/metrics.ts'
 import type { ThreadContext } from '../runtime/program.ts'
 import type { Audit } from '../security/audit.ts'
 import { AuditLog, mergeMs } from '../security/audit-log.ts'
+import { adminPrincipal } from '../security/caller.ts'
+import { secretFingerprint } from '../security/secret-fingerprint.ts'
 import type { ReactorInit } from './actor-specs.ts'
 import type { ReactorPorts } from './reactor-ports.ts'
 
 /** The buffer for changes. One request can delete all 50,000 ACLs, and each of them gets a line. */
 const changeCharsMax = 32 * 2 ** 20
 
-/** The parts of the security files that decide who gets in. */
+/** The parts of the security files that decide who gets in, apart from the administrator's password. */
 const auditedFiles = [
-  ['adminVerifiers', 'User:admin', 'a new password'],
-  ['tls', 'Broker', 'new certificates or revocation lists'],
-  ['clusterSecrets', 'Broker', 'new cluster secrets']
+  ['tls', 'new certificates or revocation lists'],
+  ['clusterSecrets', 'new cluster secrets']
 ] as const
 const noClient = { principal: '', host: '', listener: '' }
 
@@ -48,10 +49,19 @@ export function openAudit (
     writeOther: line => others.write(line),
     countLost: count => row.add(metrics.auditLost, count)
   })
+  const reportPassword = (api: string, verifiers: readonly string[] | undefined): void => {
+    if (verifiers === undefined) return
+    const detail = `the password with the fingerprint ${secretFingerprint(Buffer.from(verifiers.join()))}`
+    audit.change(noClient, { api, resource: adminPrincipal, detail })
+  }
+  // The password may have been reset while the broker was down.
+  if (thread === 0) reportPassword('loadSecurityFiles', securityFiles.current.adminVerifiers)
   // Every thread has a copy of the files, so only the first one reports their changes.
   const stopFiles = thread !== 0 ? undefined : securityFiles.onChange((current, previous) => {
-    for (const [part, resource, detail] of auditedFiles) {
-      if (current[part] !== previous[part]) audit.change(noClient, { api: 'reloadSecurityFiles', resource, detail })
+    const api = 'reloadSecurityFiles'
+    if (current.adminVerifiers !== previous.adminVerifiers) reportPassword(api, current.adminVerifiers)
+    for (const [part, detail] of auditedFiles) {
+      if (current[part] !== previous[part]) audit.change(noClient, { api, resource: 'Broker', detail })
     }
   })
   const stopPeriods = every(mergeMs, () => audit.endPeriod())

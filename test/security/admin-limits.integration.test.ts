@@ -1,12 +1,18 @@
 /** No limit on connections keeps the administrator out, and the HTTP API is no way around a user's quota. */
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
+import { resetAdminPassword } from '../../src/cli/security/security-folder.ts'
 import { temporaryFolder } from '../broker/kit.ts'
-import type { RawClient } from '../broker/raw-client.ts'
+import { RawClient } from '../broker/raw-client.ts'
 import { passwordOf, Stage } from '../client/security/stage.ts'
 import { apiOf, okOf } from '../console/api/kit.ts'
 import { until } from '../until.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
+import { logIn } from './raw-login.ts'
 import { connectAs, createUsers, sharedPassword } from './raw-users.ts'
+
+t.setTimeout(600_000)
 
 const maxConnections = 20
 const folder = await securityFolder(t)
@@ -33,7 +39,14 @@ for (const [name, value] of [['ringmq.connections', 1], ['connection_creation_ra
     }
     t.ok(count <= maxConnections, 'a user is rejected')
     if (name === 'ringmq.connections') {
-      t.equal((await apiOf(address, { ca: folder.ca, auth: `shop:${sharedPassword}` })('GET /me')).status, 503)
+      for (const password of [sharedPassword, 'a guess']) {
+        const asShop = apiOf(address, { ca: folder.ca, auth: `shop:${password}` })
+        t.equal((await asShop('GET /me')).status, 503)
+        t.equal((await asShop('POST /login', { user: 'shop', password })).status, 503)
+        const client = await RawClient.connectTls(address, { ca: folder.ca })
+        await t.rejects(logIn(client, 'SCRAM-SHA-256', 'shop', password), 'a guess gets no answer')
+        client.close()
+      }
       t.match(JSON.stringify(await asAdmin('GET /audit?search=User:shop')), 'too many connections')
     }
     t.equal((await new Stage(t, address, folder).admin.listUsers()).length, 1)
@@ -52,4 +65,13 @@ t.test("a message over HTTP counts towards its user's produce rate", async t => 
   await until(async () =>
     (await asAdmin('GET /connections?search=User:web')).items.some((one: any) => one.throttleMs > 0)
   )
+})
+
+t.test('a new password of admin shows in the audit log although the broker was down', async t => {
+  const [own, logDir] = [await securityFolder(t), await temporaryFolder(t)]
+  for (let start = 0; start < 2; start++) {
+    await (await openSecuredBroker(t, own, { threads: 1, logDir })).close()
+    await resetAdminPassword(own.dir)
+  }
+  t.equal(new Set(readFileSync(join(logDir, 'audit.log'), 'utf8').match(/fingerprint \w+/g)).size, 2)
 })
