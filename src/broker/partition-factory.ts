@@ -188,13 +188,15 @@ export class PartitionFactory {
 
   #measureSchedules (dateMs: number): void {
     const { metrics: row } = this.#options
-    let [count, nextTickMs] = [0, dateMs]
+    let [count, suspended, nextTickMs] = [0, 0, dateMs]
     for (const { actor } of this.#Schedules === undefined ? [] : this.#open.values()) {
       const status = actor instanceof Partition ? actor.scheduleStatus : undefined
       count += status?.count ?? 0
+      suspended += status?.suspended ?? 0
       nextTickMs = Math.min(nextTickMs, status?.nextTickMs ?? Infinity)
     }
     row.set(metrics.schedules, count)
+    row.set(metrics.schedulesSuspended, suspended)
     if (this.#options.clock.monotonicMs() > this.#missedAt + missedTicksShownMs) row.set(metrics.scheduleMissedTicks, 0)
     row.set(metrics.scheduleOverdueSeconds, (dateMs - nextTickMs) / 1000)
   }

@@ -61,6 +61,7 @@ export function sampleBroker (sample: Sample, before: Counters, after: Counters,
   sample.set('quarantined', gauge(metrics.quarantinedPartitions))
   sample.set('routingFailures', rate(metrics.orderedRoutingFailures))
   sample.set('scheduleOverdue', gauge(metrics.scheduleOverdueSeconds))
+  sample.set('suspendedSchedules', gauge(metrics.schedulesSuspended))
   sample.set('missedTicks', gauge(metrics.scheduleMissedTicks))
   sample.set('inDoubt', gauge(metrics.halfMessagesInDoubt))
   sample.set('hanging', gauge(metrics.transactionsHanging))

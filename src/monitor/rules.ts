@@ -176,6 +176,16 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
       check: above('missedTicks', 0),
       summary: (broker, ticks) => `Schedules on broker ${broker} have missed ${ticks} of their ticks`
     },
+    SchedulesSuspended: {
+      ...own,
+      severity: 'warning',
+      condition: 'A schedule is due, but its owner was deleted or lacks a right',
+      remedy: '"ringmq security status" shows which. Restore the right, or set, pause or delete the schedule.',
+      forMs: 0,
+      promql: 'ringmq_schedules_suspended > 0',
+      check: above('suspendedSchedules', 0),
+      summary: (broker, count) => `Broker ${broker} has suspended ${count} of its schedules`
+    },
     GroupLagRising: {
       severity: 'warning',
       resource: 'group',

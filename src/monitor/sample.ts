@@ -16,6 +16,7 @@ type RuleInput =
   'routingFailures' |
   'scheduleOverdue' |
   'missedTicks' |
+  'suspendedSchedules' |
   'inDoubt' |
   'hanging' |
   'certificateLeft' |

@@ -13,6 +13,7 @@ export const ruleNames = [
   'DeliveriesOverdue',
   'SchedulesOverdue',
   'ScheduleTicksMissed',
+  'SchedulesSuspended',
   'GroupLagRising',
   'JobsWaiting',
   'DeadLetters',

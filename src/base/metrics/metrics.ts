@@ -313,6 +313,10 @@ export const metrics = {
     600
   ]),
   schedules: gauge('schedules', 'Schedules of messages and jobs, in partitions that this broker leads'),
+  schedulesSuspended: gauge(
+    'schedules_suspended',
+    'Schedules whose due tick does not run, because their owner was deleted or lacks a right'
+  ),
   scheduleRuns: counter('schedule_runs_total', 'Ticks of schedules that stored a message or put a job'),
   scheduleDroppedTicks: counter(
     'schedule_dropped_ticks_total',

@@ -25,8 +25,6 @@ export interface Ownership {
   readonly owner: StoredOwner
   /** A tube that was denied when the flow was last read. */
   deniedTube?: string | undefined
-  /** The suspension that the logs have. */
-  reported?: string | undefined
   /** The tick that has been charged, the date at which it was, and the date from which it may run. */
   paid?: { readonly dueMs: number, readonly bytes: number, readonly atMs: number, readonly turnMs: number } | undefined
 }
@@ -52,10 +50,22 @@ export const ownershipOf = (text: string): Ownership | undefined =>
 export class Owners {
   readonly #parts: ScheduleParts
   readonly #rights: OwnerRights | undefined
+  /** The suspensions that hold up a due tick, as the logs have them. */
+  readonly #reported = new Map<Owned, string>()
 
   constructor (parts: ScheduleParts) {
     this.#parts = parts
     this.#rights = parts.ownerRights
+  }
+
+  get suspendedCount (): number {
+    return this.#reported.size
+  }
+
+  /** Forgets what has held up a schedule's tick. Call it when the schedule is set, paused or deleted. */
+  forget (schedule: Owned): void {
+    this.#reported.delete(schedule)
+    if (schedule.ownership !== undefined) schedule.ownership.deniedTube = undefined
   }
 
   /** Returns why a schedule does not run. It names no other tube, because its readers need not know that. */
@@ -77,14 +87,16 @@ export class Owners {
   allows (schedule: Owned, row: number, payload?: Uint8Array): boolean {
     const [rights, { tube, ownership }] = [this.#rights, schedule]
     if (rights === undefined || ownership === undefined) return true
-    const { owner, reported } = ownership
+    const { owner } = ownership
     if (!rights.canDecide(owner)) return false
     if (payload !== undefined && owner.tubes.length === storedTubesMax) {
       const tubes = flowTubesOf(this.#parts.runs.templateOf(row, payload))
       ownership.deniedTube = tubes.find(one => !rights.mayWrite(owner, one))
     }
-    const suspension = ownership.reported = this.suspensionOf(schedule)
-    const begins = suspension !== undefined && suspension !== reported
+    const suspension = this.suspensionOf(schedule)
+    const begins = suspension !== undefined && suspension !== this.#reported.get(schedule)
+    if (suspension === undefined) this.forget(schedule)
+    else this.#reported.set(schedule, suspension)
     if (begins || payload !== undefined) knownTubes(tube, ownership).forEach(one => rights.audit(owner, one))
     if (begins) {
       ownership.paid = undefined

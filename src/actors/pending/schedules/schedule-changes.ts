@@ -56,8 +56,7 @@ export class ScheduleChanges {
     const schedule = existing ?? this.#table.add(name, tube)
     const packing = needsPacking(template) && { isPacked: 1 }
     const owning = sender !== undefined && this.#table.hasControl && { owner: ownerColumn(sender, template) }
-    // The new flow may lack that tube.
-    if (schedule.ownership !== undefined) schedule.ownership.deniedTube = undefined
+    this.#table.owners.forget(schedule)
     const columns: JobColumns = {
       due: after.position.dueMs,
       state: RowState.schedule,

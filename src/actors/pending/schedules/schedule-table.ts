@@ -122,6 +122,7 @@ export class ScheduleTable {
   release (schedule: Schedule, notBeforeMs = 0): void {
     const { rows } = this.#parts.store()
     const row = this.rowOf(schedule)
+    if (row === -1 || rows.optional.number(row, 'isPaused') === 1) this.owners.forget(schedule)
     if (row === -1) {
       const byTube = this.#byName.get(schedule.name)!
       byTube.delete(schedule.tube)

@@ -41,6 +41,8 @@ export interface SchedulesOptions extends Omit<ScheduleParts, 'zones' | 'runs' |
 
 export interface ScheduleStatus {
   readonly count: number
+  /** The schedules whose due tick waits for the rights of their owner. */
+  readonly suspended: number
   /** The earliest tick that is not in flight, or Infinity. */
   readonly nextTickMs: number
   /** Yields a sentence for each schedule that has no owner or is suspended. */
@@ -85,6 +87,7 @@ export class Schedules {
   get status (): ScheduleStatus {
     return {
       count: this.#table.count,
+      suspended: this.#table.owners.suspendedCount,
       nextTickMs: this.#table.first?.rank ?? Infinity,
       ownerWarnings: topic => this.#ownerWarnings(topic)
     }
