@@ -173,7 +173,8 @@ class SlotRelease {
     const { name, id } = this.#topic
     const request = { topicId: id.replaceAll('-', ''), ...step }
     const response = await requestExtension(connection, orderedRelease, request, feature)
-    checkTopic(name, response.errorCode, response.errorMessage, 'Alter', this.#router.cluster.username)
+    const right = response.errorMessage?.includes('allow Read') === true ? 'Read' : 'Alter'
+    checkTopic(name, response.errorCode, response.errorMessage, right, this.#router.cluster.username)
     return response
   }
 

@@ -1,5 +1,7 @@
 /** Every part of the SDK and the job library against a secured broker, each with only the rights of its role. */
 import t from 'tap'
+import { GroupAdmin } from '../../../src/client/admin/group-admin.ts'
+import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { TransactionState } from '../../../src/index.ts'
 import { BrokerStorage, JobQueue, Task } from '../../../src/jobs/index.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
@@ -32,6 +34,25 @@ t.test('a missing login is not retried', async t => {
     canRetry: false,
     message: 'requires a login'
   })
+})
+
+t.test('the rights that the manual names are enough to release ordered slots', async t => {
+  const [topic, principal] = ['parcels', 'User:keeper']
+  await stage.addTopic(topic)
+  await stage.root.orderedProducer().sendOrderedMessages(topic, [{ messageGroup: 'anna', value: 'one' }])
+  const cluster = new Cluster({ brokers: [broker], timeoutMs: 120_000, ...folder.login() })
+  t.teardown(() => cluster.close())
+  await new GroupAdmin(cluster).commit('porters', [{ topic, partition: 0, offset: 1 }])
+  const admin = stage.connect(t, await stage.addUser('keeper')).admin()
+  const onTopic = { principal, resourceType: 'Topic', resourceName: topic } as const
+  await stage.allow([
+    ...(['Alter', 'Delete', 'DescribeConfigs'] as const).map(operation => ({ ...onTopic, operation })),
+    { principal, operation: 'Describe', resourceType: 'Cluster', resourceName: 'kafka-cluster' },
+    { principal, operation: 'Describe', resourceType: 'Group', resourceName: '*' }
+  ])
+  await t.rejects(admin.releaseSlots(topic, { deleteMessages: true }), denial('Read', 'topic', topic))
+  await stage.allow([{ ...onTopic, operation: 'Read' }])
+  t.same(await admin.releaseSlots(topic, { deleteMessages: true }), { freed: 1, kept: 0 })
 })
 
 t.test('producer: sends ordered messages, and sends, changes and cancels delayed ones', async t => {
