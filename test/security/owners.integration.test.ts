@@ -7,9 +7,12 @@ import { RingMQ } from '../../src/client/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
+import { Stage } from '../client/security/stage.ts'
 import { until } from '../until.ts'
 import { connectRoot, fixedListener, portOf, rootListener, securitySuperUsers } from './job-kit.ts'
 import { openSecuredBroker, securityFolder } from './kit.ts'
+
+t.setTimeout(600_000)
 
 const folder = await securityFolder(t)
 const stored = {
@@ -20,7 +23,6 @@ const stored = {
 } as const
 const [often, rarely] = [{ every: '1s' }, { every: '3650d' }] as const
 const claim = (value: string) => ({ 'ringmq.retry.of': value })
-const denied = { code: 'TOPIC_AUTHORIZATION_FAILED' }
 
 for (const securityMode of ['off', 'migrate'] as const) {
   const early = await openSecuredBroker(t, folder, { ...stored, securityMode })
@@ -32,7 +34,13 @@ for (const securityMode of ['off', 'migrate'] as const) {
 }
 
 const listeners = [rootListener, fixedListener('stats', 'kafka', 'stats')]
-const broker = await openSecuredBroker(t, folder, { ...stored, securitySuperUsers, listeners, httpConsole: 'on' })
+const broker = await openSecuredBroker(t, folder, {
+  ...stored,
+  securitySuperUsers,
+  listeners,
+  httpConsole: 'on',
+  monitorIntervalMs: 200
+})
 const addressOf = (listener: string): string => `127.0.0.1:${portOf(broker, listener)}`
 function connect (options: ConstructorParameters<typeof RingMQ>[0]): RingMQ {
   const client = new RingMQ(options)
@@ -46,6 +54,10 @@ const cli = async (line: string): Promise<string> =>
 const auditLog = (): string =>
   readdirSync(stored.logDir).filter(name => name.startsWith('audit'))
     .map(name => readFileSync(join(stored.logDir, name), 'utf8')).join('')
+const suspendedAre = async (count: number): Promise<void> =>
+  await until(async () =>
+    new RegExp(`^ringmq_schedules_suspended\\S* ${count}$`, 'm').test(await folder.getText(broker, '/metrics'))
+  )
 const boxesOf = async (group: string): Promise<string[]> =>
   JSON.parse(await cli('dlq list --json')).filter((box: any) => box.group === group).map((box: any) => box.deadLetters)
 
@@ -104,8 +116,14 @@ t.test('an owner without a user record follows the ACLs of its host, and deletes
   await until(() => auditLog().includes('scheduleRun'))
   const suspended = await operator.getSchedule('sum')
   t.match(suspended, { owner: 'User:stats', suspension: /lacks Write on the tube/ })
+  await until(async () => (await admin.listAlerts()).firing.some(({ rule }) => rule === 'SchedulesSuspended'))
+  await operator.pauseSchedule('sum')
+  await suspendedAre(0)
+  await operator.resumeSchedule('sum')
+  await suspendedAre(1)
   await admin.createAcls(acls)
-  await until(async () => (await operator.getSchedule('sum'))!.nextTickMs > suspended!.nextTickMs)
+  await suspendedAre(0)
+  await until(async () => (await operator.getSchedule('sum'))!.lastRun?.jobId !== suspended!.lastRun?.jobId)
 
   await operator.setSchedule('audit', job, rarely)
   await operator.setSchedule('secret', { ...job, topic: 'foreign' }, rarely)
@@ -115,20 +133,21 @@ t.test('an owner without a user record follows the ACLs of its host, and deletes
   await until(() => /:tube:sums.*delete the schedule sum/.test(auditLog()))
 })
 
-t.test('a claim needs the rights of a member, and one under a foreign name lapses with them', async t => {
+t.test('a claim counts with the rights of a member, and one under a foreign name lapses with them', async t => {
   const principal = 'User:stats'
   await admin.createAcls([
     ...aclsOfRole('retrying-consumer', { principal, topic: ['clicks'], group: ['stats'] }),
-    { principal, operation: 'Create', resourceType: 'Topic', resourceName: '*' }
+    { principal, operation: 'Create', resourceType: 'Topic', resourceName: '*' },
+    { principal, operation: 'Write', resourceType: 'Topic', resourceName: 'payments.billing.dlq' }
   ])
   await stats.admin().createTopic({ name: 'clicks.stats.dlq', config: claim('clicks/stats') })
   for (const foreign of ['payments/billing', 'clicks/billing', 'payments/stats']) {
-    await t.rejects(stats.admin().alterTopic('clicks.stats.dlq', claim(foreign)), { ...denied, message: /the group/ })
+    await stats.admin().alterTopic('clicks.stats.dlq', claim(foreign))
+    t.same(await boxesOf(foreign.split('/')[1]!), [], foreign)
   }
-  await t.rejects(
-    stats.admin().createTopic({ name: 'payments.billing.dlq', config: claim('payments/billing') }),
-    denied
-  )
+  await stats.admin().alterTopic('clicks.stats.dlq', claim('clicks/stats'))
+  await stats.admin().createTopic({ name: 'payments.billing.dlq', config: claim('payments/billing') })
+  t.same(await boxesOf('billing'), [], "the group's name is no way to feed it")
 
   await admin.createAcls(aclsOfRole('consumer', { principal, topic: ['clicks'], group: ['guest'] }))
   const forged = { 'ringmq.retry.owner': JSON.stringify({ principal: 'User:root', host: '127.0.0.1' }) }
@@ -138,6 +157,28 @@ t.test('a claim needs the rights of a member, and one under a foreign name lapse
   await stats.admin().alterTopic('clicks.stats.retry', { ...claim('clicks/guest'), ...forged })
   t.same([await boxesOf('guest'), await boxesOf('stats')], [[], ['clicks.stats.dlq']])
   t.match(await cli('security status'), 'clicks/guest does not count, because its owner User:stats lacks Read')
+})
+
+t.test("a tool that reads nothing sets up a group's topics, and its copy of a claim is ignored", async t => {
+  const stage = new Stage(t, broker.address, folder)
+  const tool = connect(await stage.addUser('tool')).admin()
+  await stage.allow([{ principal: 'User:tool', operation: 'Create', resourceType: 'Topic', resourceName: '*' }])
+  await stage.grant('tool', 'monitor', {})
+  await stage.addTopic('mails', ['one'])
+  const config = claim('mails/sender')
+  await tool.createTopic({ name: 'east.mails.sender.dlq', config })
+  t.same(await boxesOf('sender'), [])
+  await tool.createTopic({ name: 'mails.sender.dlq', config })
+  await tool.createTopic({ name: 'mails.sender.retry', config: { ...config, 'ringmq.delay': 'true' } })
+  await admin.deleteUser('tool')
+  const app = await stage.as(t, 'sender', 'retrying-consumer', { topic: ['mails'], group: ['sender'] })
+  const running = app.retryingConsumer({ group: 'sender', topics: ['mails'], retry: { maxRetries: 0 }, onError () {} })
+    .run(() => {
+      throw new Error('no mailbox')
+    })
+  t.same(await stage.read('mails.sender.dlq', 1), ['one'])
+  await app.close()
+  await running
 })
 
 t.test('a letter cannot name another topic, and is not redriven into a topic with another purpose', async t => {

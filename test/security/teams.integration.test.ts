@@ -17,9 +17,10 @@ import { putSecret, succeeded } from './job-kit.ts'
 import { casesOf } from './rights/case.ts'
 import { kafkaCases } from './rights/kafka-cases.ts'
 import { ownCases } from './rights/own-cases.ts'
-import { apiProbes, jobProbe } from './teams/protocol-probes.ts'
+import { apiProbes, denial, jobProbe } from './teams/protocol-probes.ts'
 import { routeProbes } from './teams/route-probes.ts'
 import { blue, intruders, type Member, openTeams, type Outcome, type Probe, red, stateOfBlue } from './teams/teams.ts'
+import { changePending, consume, type Send, transact } from './teams/working-day.ts'
 
 t.setTimeout(600_000)
 
@@ -105,6 +106,22 @@ t.test('the same requests succeed for their owners', async t => {
   }
 })
 
+t.test('red is denied the very requests with which blue changes its members, messages and transactions', async t => {
+  const client = await teams.reconnect('blue-lead')
+  const send: Send = async (api, version, request, isSilent = false) => {
+    const before = await stateOfBlue(scene)
+    t.match(JSON.stringify(await kafka['red-lead'].call(api, version, request)), denial, `${api.name} is denied`)
+    t.same(await stateOfBlue(scene), before)
+    const response = await client.call(api, version, request)
+    t.notMatch(JSON.stringify(response), /"errorCode":[^0]/, `${api.name} succeeds for blue`)
+    if (!isSilent) t.notSame(await stateOfBlue(scene), before, `${api.name} has an effect`)
+    return response
+  }
+  await changePending(send, teams)
+  await consume(send)
+  await transact(send)
+})
+
 t.test('red cannot take the names that blue is going to use, nor use them against it later', async t => {
   const body = new Uint8Array(1)
   const timing = timingOf({ every: '3650d' }, 'jobs')
@@ -140,7 +157,11 @@ t.test("red cannot reach blue's tube or dead letters through something of its ow
     t.equal((await asRed('POST /flows', { tube: red, children })).status, status)
     t.equal((await asRed(`PUT /tubes/${red}/schedules/flow`, { every: '3650d', children })).status, status)
     const settings = { 'ringmq.retry.of': `${team}/${team}` }
-    t.equal((await asRed('POST /topics', { name: `${red}-claims-${team}`, settings })).status, status)
+    t.equal((await asRed('POST /topics', { name: `${red}-claims-${team}`, settings })).status, 200)
+    const { results } = await scene.admin.call(apis.describeConfigs, 4, {
+      resources: [{ resourceType: 2, resourceName: `${red}-claims-${team}`, configurationKeys: Object.keys(settings) }]
+    })
+    t.equal(results[0]!.configs[0]!.value, team === red ? `${red}/${red}` : '', 'only its own claim counts')
   }
 })
 

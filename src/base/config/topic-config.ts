@@ -151,7 +151,8 @@ export const topicSettings: readonly TopicSetting[] = [
     type: 'string',
     fallback: '',
     doc: 'The TOPIC/GROUP whose failed messages this topic holds. ' +
-      'The SDK sets it, and rejects a topic that belongs to another group. Setting it needs Read on both.'
+      'The SDK sets it, and rejects a topic that belongs to another group. With security on, ' +
+      'it is ignored if whoever has set it lacks rights on what it names.'
   },
   {
     name: 'ringmq.dedup',

@@ -8,6 +8,7 @@ export interface Claim {
 }
 
 export const claimSetting = 'ringmq.retry.of'
+export const retrySuffix = '.retry'
 const nameCharsMax = 249
 
 /** Whether a topic holds dead letters. A retry topic has the same setting, but also has delays enabled. */

@@ -1,6 +1,6 @@
 /** The names of a group's retry and dead-letter topics: `orders.billing.retry` and `orders.billing.dlq`. */
-import { derivedName } from '../../base/domain/dead-letters.ts'
-import { retrySuffix, defaultDeadSuffix } from './retry-policy.ts'
+import { derivedName, retrySuffix } from '../../base/domain/dead-letters.ts'
+import { defaultDeadSuffix } from './retry-policy.ts'
 
 export interface RetryNames {
   /** The original topic. */

@@ -1,5 +1,6 @@
 /** The retry policy for failed messages, and its validation. */
 import { backOffMs } from '../../base/back-off.ts'
+import { retrySuffix } from '../../base/domain/dead-letters.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 
@@ -47,7 +48,6 @@ const optionNames = [
   'maxDelay',
   'topicSuffix'
 ] as const satisfies ReadonlyArray<keyof RetryPolicy>
-export const retrySuffix = '.retry'
 export const defaultDeadSuffix = '.dlq'
 const retriesMax = 1000
 /** The longest retry delay. It is below a topic's default limit (`ringmq.delay.max`), to allow for clock skew. */

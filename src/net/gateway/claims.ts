@@ -2,14 +2,19 @@
  * Decides whether a topic's claim on a group's failed messages counts. Operators redrive such a topic into the group
  * with their own rights, so a claim needs those of a member: Read on the original topic and on the group.
  *
- * The claim of a topic whose name is derived from the group outlives its owner, because the group's other consumers
- * write there. Any other claim lapses while its owner lacks the rights. A claim without an owner always counts.
+ * The claim of a group's own topic outlives the member or tool that has set it up, because the group's consumers write
+ * there. Any other claim is stored, but ignored while its owner lacks the rights. One without an owner always counts.
  */
 import { claimOwnerKey } from '../../base/config/topic-config.ts'
 import { Operation, ResourceType } from '../../base/domain/acl.ts'
 import { claimSetting, isDerivedName, parseClaim } from '../../base/domain/dead-letters.ts'
 import type { Owner } from '../../base/domain/owner.ts'
 import { isDeleted, type Secured } from './owner-rights.ts'
+
+export interface ClaimOwner extends Owner {
+  /** Whether it had the rights to set up one of the group's own topics. */
+  readonly isLasting: boolean
+}
 
 interface Topic {
   readonly name: string
@@ -45,13 +50,13 @@ function lapseOf (topic: Topic, gateway: Secured): string | undefined {
   const mayRead = rights!.shows(owner, Operation.Read, ResourceType.Topic, claim.topic) &&
     rights!.shows(owner, Operation.Read, ResourceType.Group, claim.group)
   const problem = isDeleted(owner, gateway) ? 'was deleted' : mayRead ? undefined : 'lacks Read on that topic or group'
-  return problem === undefined || isDerivedName(topic.name, claim)
+  return problem === undefined || (owner.isLasting && isDerivedName(topic.name, claim))
     ? undefined
     : `its owner ${owner.principal} ${problem}`
 }
 
 /** While security is off, a client can store any text as the owner. */
-function ownerIn ({ config }: Topic): Owner | undefined {
+function ownerIn ({ config }: Topic): ClaimOwner | undefined {
   try {
     const owner = JSON.parse(config[claimOwnerKey] ?? '{}')
     return typeof owner.principal === 'string' && typeof owner.host === 'string' ? owner : undefined

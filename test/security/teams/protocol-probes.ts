@@ -7,7 +7,7 @@ import type { Case } from '../rights/case.ts'
 import { blue, type Member, type Outcome, type Probe, type Teams } from './teams.ts'
 
 /** The authorization errors of topics, groups, the cluster and transactional ids. */
-const denial = /"errorCode":(29|30|31|53)\b/
+export const denial = /"errorCode":(29|30|31|53)\b/
 let trials = 0
 
 const textOf = (value: unknown): string => responseText({ errorCode: 0, value } as never)

@@ -1,12 +1,20 @@
 /** Checks the claims among the settings of topics, and records their owners. See net/gateway/claims.ts. */
 import { claimOwnerKey, readTopicSetting } from '../../../base/config/topic-config.ts'
 import { Operation } from '../../../base/domain/acl.ts'
-import { type Claim, claimSetting, parseClaim } from '../../../base/domain/dead-letters.ts'
+import {
+  type Claim,
+  claimSetting,
+  derivedName,
+  isDerivedName,
+  parseClaim,
+  retrySuffix
+} from '../../../base/domain/dead-letters.ts'
 import { claimOwnersLevel } from '../../../base/versions.ts'
+import type { ClaimOwner } from '../../gateway/claims.ts'
 import { ownerOf } from '../../gateway/owner-rights.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange } from '../session.ts'
-import { both, type Denial, group, holds, named, type Need, needs, topic } from './needs.ts'
+import { both, cluster, type Denial, group, holds, named, type Need, needs, shows, topic } from './needs.ts'
 
 interface Setting {
   readonly name: string
@@ -20,15 +28,20 @@ export interface ConfiguredTopic {
   readonly configs: readonly Setting[]
 }
 
-const { Read } = Operation
+const { AlterConfigs, Create, Read, Write } = Operation
 const setOperation = 0
 const claimedTopic = named<Claim>(topic, claim => claim.topic)
 const claimedGroup = named<Claim>(group, claim => claim.group)
+const retryTopic = named<Claim>(topic, claim => derivedName(claim, retrySuffix))
 const readsBoth = both(needs(Read, claimedTopic), needs(Read, claimedGroup))
 const heldRights = [holds(Read, claimedTopic), holds(Read, claimedGroup)]
+const memberRights = [shows(Read, claimedTopic), shows(Read, claimedGroup)]
+const managerRights = [shows<Claim>(Create, cluster), shows(Create, retryTopic), shows(AlterConfigs, retryTopic)]
+const [writes, feeds] = [shows(Write, topic), shows(Write, retryTopic)]
 const denial: Denial = {
   errorCode: topic.errorCode,
-  errorMessage: `denied: ACLs must allow Read on the topic and on the group that ${claimSetting} names`
+  errorMessage: `denied: until the cluster reaches feature level ${claimOwnersLevel}, ` +
+    `ACLs must allow Read on the topic and on the group that ${claimSetting} names`
 }
 
 /** Returns the claims as they would be stored. A request may repeat the setting. */
@@ -41,10 +54,27 @@ const claimsIn = (configs: readonly Setting[]): Array<Claim & { value: string }>
     return claim === undefined ? [] : [{ ...claim, value: read.value }]
   })
 
-/** A claim that stays as it is needs no right, because some tools send all settings in order to change one. */
+/**
+ * Whether the client sets up one of a group's own topics: as a member, or as a tool that manages its retry topic.
+ * Such a tool must not gain a way to feed the group.
+ */
+function setsUp (exchange: Exchange, name: string, claim: Claim, context: RequestContext): boolean {
+  if (!isDerivedName(name, claim)) return false
+  if (memberRights.every(has => has(exchange, claim, context))) return true
+  return managerRights.some(has => has(exchange, claim, context)) &&
+    (!writes(exchange, { name }, context) || feeds(exchange, claim, context))
+}
+
+/**
+ * A claim that must not count is refused only while its owner cannot be stored. One that stays as it is needs no right,
+ * because some tools send all settings in order to change one.
+ */
 export const mayClaim: Need<ConfiguredTopic> = (exchange, { name, configs }, context) => {
+  if (context.metadata.cluster.featureLevel >= claimOwnersLevel) return undefined
   const stored = context.metadata.byName(name)?.config[claimSetting]
-  const isDenied = claimsIn(configs).some(claim => claim.value !== stored && readsBoth(exchange, claim, context))
+  const isDenied = claimsIn(configs).some(claim =>
+    claim.value !== stored && !setsUp(exchange, name, claim, context) && readsBoth(exchange, claim, context)
+  )
   return isDenied ? denial : undefined
 }
 
@@ -57,10 +87,16 @@ export function withClaimOwner<Given extends Setting> (
 ): Array<Given | Required<Setting>> {
   const { metadata, gateway } = context
   const given = configs.filter(setting => setting.name !== claimOwnerKey)
-  const claim = claimsIn(given).at(-1)
+  const claims = claimsIn(given)
+  const claim = claims.at(-1)
   if (claim === undefined || metadata.cluster.featureLevel < claimOwnersLevel) return given
   const stored = metadata.byName(name)?.config ?? {}
-  const keepsOwner = claim.value === stored[claimSetting] && !heldRights.every(has => has(exchange, claim, context))
-  const owner = keepsOwner ? stored[claimOwnerKey] : JSON.stringify(ownerOf(exchange.session, gateway))
+  const isLasting = setsUp(exchange, name, claim, context)
+  const keepsOwner = claims.every(({ value }) => value === stored[claimSetting]) &&
+    !isLasting && !heldRights.every(has => has(exchange, claim, context))
+  const sender = ownerOf(exchange.session, gateway)
+  const owner = keepsOwner
+    ? stored[claimOwnerKey]
+    : sender && JSON.stringify({ ...sender, isLasting } satisfies ClaimOwner)
   return [...given, { name: claimOwnerKey, value: owner ?? '{}', configOperation: setOperation }]
 }
