@@ -67,6 +67,7 @@ export type RingMQErrorCode =
  * | `MESSAGE_TOO_LARGE` | the message is larger than its topic's `max.message.bytes` |
  * | `OUTCOME_UNKNOWN` | no response arrived: the message may have been stored, or the transaction committed |
  * | `NOT_ASSIGNED` | the partition is not currently assigned to this consumer |
+ * | `UNKNOWN_TOPIC_ID` | the topic was deleted and created again, so an offset of the old one does not apply |
  * | `DESERIALIZER_FAILED` | a deserializer threw the `cause`; the text names the message's position or the job |
  * | `PRODUCER_FENCED` | a newer producer with the same transactional id has started |
  * | `TRANSACTION_ABORTED` | the brokers aborted the transaction, for example because it was open for too long |

@@ -15,11 +15,12 @@ import { handleScheduleList, handleScheduleSet } from '../../../../src/net/kafka
 
 type Handler = (exchange: never, request: never, context: never) => boolean
 
-/** The context has no gateway, so a request that is passed on throws. */
+/** The gateway has no methods, so a request that is passed on throws. */
 function responseTo (handler: Handler, request: object, featureLevel = jobControlLevel): unknown {
   let response: unknown
-  const exchange = { version: 1, respond: (given: unknown) => (response = given) }
-  handler(exchange as never, { retry: null, ...request } as never, { metadata: { cluster: { featureLevel } } } as never)
+  const exchange = { version: 1, session: {}, respond: (given: unknown) => (response = given) }
+  const context = { gateway: {}, metadata: { cluster: { featureLevel } } }
+  handler(exchange as never, { retry: null, ...request } as never, context as never)
   return response
 }
 
