@@ -106,6 +106,13 @@ groups:
         annotations:
           summary: A schedule has dropped ticks in the last 15 minutes because they were too late
           description: The log names the schedules. "ringmq schedule trigger" runs one now, and a longer window keeps its ticks.
+      - alert: RingMQSchedulesSuspended
+        expr: ringmq_schedules_suspended > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: A schedule is due, but its owner was deleted or lacks a right
+          description: '"ringmq security status" shows which. Restore the right, or set, pause or delete the schedule.'
       - alert: RingMQGroupLagRising
         expr: max by (job, consumergroup) (ringmq_consumergroup_lag_sum) > max by (job, consumergroup)
           (ringmq_consumergroup_lag_sum offset 5m) and max by (job, consumergroup) (ringmq_consumergroup_lag_seconds) >
