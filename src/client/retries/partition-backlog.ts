@@ -22,10 +22,14 @@ export interface TakenMessage {
 /** The number of runs of finished messages after which no more are listed, so that the list fits the metadata. */
 const runsMax = 150
 
+const sizeOf = ({ key, value }: ConsumedMessage): number => (key?.length ?? 0) + (value?.length ?? 0)
+
 export class PartitionBacklog implements AssignedPartition {
   readonly topic: string
   readonly partition: number
   messages: TakenMessage[] = []
+  /** The size of their keys and values. */
+  bytes = 0
   /** The offset that the feed has reached. Transaction markers may follow the last message. */
   end = 0
   /** Whether the last progress is not stored yet. Until it is, no message may start and nothing may be committed. */
@@ -58,6 +62,7 @@ export class PartitionBacklog implements AssignedPartition {
     }
     this.#lastOffset = message.offset
     this.messages.push(taken)
+    this.bytes += sizeOf(message)
     return taken
   }
 
@@ -75,10 +80,12 @@ export class PartitionBacklog implements AssignedPartition {
       const { message, start, isDone, failure } = taken
       const before = open.at(-1)
       if (!isDone || (before !== undefined && (this.#isRewound || (runs >= runsMax && !isEnding)))) {
-        if (before !== undefined && before.message.offset + 1 < start) runs++
+        // Any gap may be a run, because the feed skips what an earlier owner has listed.
+        if (before !== undefined && before.message.offset + 1 < message.offset) runs++
         open.push(taken)
         continue
       }
+      this.bytes -= sizeOf(message)
       if (before !== undefined) this.#finished.add(message, start)
       if (failure === undefined) continue
       failures.push(failure)

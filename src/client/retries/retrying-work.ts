@@ -59,6 +59,8 @@ interface Sequence {
 
 /** While only some workers are busy, progress is accumulated for this long before a commit. */
 const gatherMs = 100
+/** A partition with this many uncommitted bytes is paused, because idle workers would read ever further ahead. */
+const backlogBytesMax = 16 * 2 ** 20
 
 export class RetryingWork implements ReadingWork {
   readonly #reading: Reading
@@ -97,6 +99,7 @@ export class RetryingWork implements ReadingWork {
       if (backlog.messages.length === 0) this.#commits.note(backlog)
       this.#pace(backlog)
     }
+    if (next.some(position => this.#isFull(this.#backlogOf(position)))) this.#commits.startWithin(0)
     this.#dispatch()
     await this.#until(() => this.#commits.failure !== undefined || this.#wantsMore, this.#reading.over)
     if (this.#commits.failure !== undefined) throw this.#commits.failure.error
@@ -140,12 +143,14 @@ export class RetryingWork implements ReadingWork {
 
   /** Pauses a partition while it cannot go on or has too many messages in memory. */
   #pace (backlog: PartitionBacklog): void {
-    const { messagesMax, concurrency } = this.#options
     const { isHeld, messages } = backlog
-    const isFull = messages.length >= 2 * Math.max(messagesMax, concurrency)
-    if (isFull || isHeld || messages[0]?.retry !== undefined) this.#reading.feed.pause(backlog)
+    if (this.#isFull(backlog) || isHeld || messages[0]?.retry !== undefined) this.#reading.feed.pause(backlog)
     else this.#reading.feed.resume(backlog)
-    if (isFull) this.#commits.startWithin(0)
+  }
+
+  #isFull ({ messages, bytes }: PartitionBacklog): boolean {
+    const { messagesMax, concurrency } = this.#options
+    return messages.length >= 2 * Math.max(messagesMax, concurrency) || bytes >= backlogBytesMax
   }
 
   #queue (taken: TakenMessage): void {

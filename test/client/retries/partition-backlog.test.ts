@@ -21,3 +21,16 @@ t.test('the next owner gets exactly the messages that are left', async t => {
   }
   t.equal(backlog.messages.length, 0)
 })
+
+t.test('a message is not settled beyond the end of a full list that an earlier owner has left', async t => {
+  const partition = { topic: 'orders', partition: 0 }
+  const finished = new FinishedOffsets([{ ...partition, offset: 0, metadata: `ringmq-done=0:1${',1'.repeat(2001)}` }])
+  const backlog = new PartitionBacklog(partition, finished)
+  for (let offset = 0; offset <= 2100; offset += 2) {
+    backlog.add({ ...partition, offset, timestamp: 0, key: null, value: null, headers: {} }, false)
+  }
+  const last = backlog.messages.at(-1)!
+  last.isDone = true
+  backlog.settle(false)
+  t.ok(backlog.messages.includes(last), 'no commit could show whether its failure was stored')
+})

@@ -1,4 +1,5 @@
 /** Tests that failed messages are retried and finally become dead letters, each exactly once despite faults. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { parseAddress } from '../../../src/base/address.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
@@ -190,6 +191,22 @@ t.test('a slow handler holds up only its own key, and neither later batches nor 
   await until(() => seen.includes('last/1'))
   await stop()
   t.same(seen, ['slow/1', 'slow/1', 'last/1'], 'the next consumer gets only what was unfinished')
+})
+
+t.test('idle workers read only a bounded number of bytes ahead of a slow key', async t => {
+  const client = connect(t, await openBroker(t))
+  const value = Buffer.alloc(900_000)
+  for (let i = 0; i < 30; i++) await client.producer().send({ topic: 'orders', key: 'slow', value })
+  await order(client, ['other'])
+  let finished = 0
+  const other = Promise.withResolvers<number>()
+  const { stop } = run(t, client, { ...billing, maxMessages: 1 }, async ({ key }) => {
+    if (String(key) === 'other') return other.resolve(finished)
+    if (finished === 0) await sleep(1000)
+    finished++
+  }, 100)
+  t.ok(await other.promise >= 12, 'at most 18 large messages fit in 16 MiB')
+  await stop()
 })
 
 t.test('with the mode `wait` messages stay in order, and others go on', async t => {
