@@ -70,24 +70,26 @@ export class TransactionalWork implements ReadingWork {
   }
 }
 
+const stalledMs = 1000
+
 /**
  * Finds out whether a handler has used up its transaction's time by itself. The brokers are to blame instead if one
- * send has waited for them through the whole second half of that time.
+ * send has waited for them through the last {@link stalledMs} of that time, or half of a shorter timeout.
  */
 class HandlerWatch {
   wasTooSlow = false
   readonly #transaction: OpenTransaction
   readonly #deadlineMs: number
   readonly #timer: NodeJS.Timeout
-  #openAtHalfTime: object | undefined
+  #openNearEnd: object | undefined
   #hasEnded = false
 
   constructor (transaction: OpenTransaction, transactionMs: number) {
     this.#transaction = transaction
     this.#deadlineMs = systemClock.monotonicMs() + transactionMs
     this.#timer = setTimeout(() => {
-      this.#openAtHalfTime = transaction.oldestOperation
-    }, transactionMs / 2)
+      this.#openNearEnd = transaction.oldestOperation
+    }, Math.max(transactionMs / 2, transactionMs - stalledMs))
     transaction.signal.addEventListener('abort', () => this.end())
   }
 
@@ -98,6 +100,6 @@ class HandlerWatch {
     const { signal: { reason }, oldestOperation } = this.#transaction
     const isLate = (reason instanceof RingMQError && reason.code === 'TRANSACTION_TIMEOUT') ||
       systemClock.monotonicMs() >= this.#deadlineMs
-    this.wasTooSlow = isLate && (oldestOperation === undefined || oldestOperation !== this.#openAtHalfTime)
+    this.wasTooSlow = isLate && (oldestOperation === undefined || oldestOperation !== this.#openNearEnd)
   }
 }

@@ -1,4 +1,5 @@
 /** From input to output, exactly once: while work fails, consumers come and go, and brokers do. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import {
   type ConsumedMessage,
@@ -271,14 +272,14 @@ t.test('a handler that times out while it waits for the brokers uses up no retry
     Connection.prototype.request = original
     outage.resolve()
   })
-  const stop = new AbortController()
-  const told: unknown[] = []
-  const onError = (error: unknown): void => {
-    if (told.push(error) === 2) stop.abort()
+  // The second handler works for more than half of its time before it sends.
+  for (const [timeout, workMs] of [[100, 0], [3000, 1510]] as const) {
+    const stop = new AbortController()
+    const onError = (error: unknown): void => stop.abort(error)
+    await client.transactionalConsumer({ ...billing, retries: 0, timeout, onError }).run(async (orders, tx) => {
+      if (workMs > 0) await sleep(workMs)
+      await invoice(orders, tx)
+    }, { signal: stop.signal })
+    t.match(stop.signal.reason, { code: 'TRANSACTION_TIMEOUT' })
   }
-  await client.transactionalConsumer({ ...billing, retries: 0, timeout: '100ms', onError }).run(
-    invoice,
-    { signal: stop.signal }
-  )
-  t.match(told, [{ code: 'TRANSACTION_TIMEOUT' }, { code: 'TRANSACTION_TIMEOUT' }])
 })
