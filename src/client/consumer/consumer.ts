@@ -144,7 +144,7 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
 
   /**
    * Commits the group's offset in a partition, regardless of the `commit` option. If the topic was recreated while this
-   * consumer ran, an offset that it has not reached in the new topic is dropped and reported to `onError`.
+   * consumer ran, an offset that it has reached only in the old topic is dropped and reported to `onError`.
    *
    * @param offset  the offset of the next message to process, which is the last processed offset plus 1
    * @throws RingMQError  NOT_ASSIGNED if the partition now belongs to another consumer, which starts at the last commit

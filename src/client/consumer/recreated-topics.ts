@@ -1,31 +1,39 @@
 /**
- * Tracks how far a consumer has read in topics that were recreated during its life. `commitOffset` takes a bare number,
- * and one that lies further ahead was read from the old topic.
+ * Tracks how far a consumer has read in each topic, and in deleted topics of the same name. `commitOffset` takes a bare
+ * number, and one that the consumer has reached only in a deleted topic was read there.
  */
 import type { TopicIds } from '../cluster/topic-ids.ts'
 import type { NextOffset } from './consumed-message.ts'
 
+interface Reached {
+  readonly id: string
+  /** The highest offset of each partition in the topic with this id. */
+  readonly present: number[]
+  /** The highest offset of each partition in any topic of this name. */
+  readonly ever: number[]
+}
+
 export class RecreatedTopics {
-  readonly #ids = new Map<string, string>()
-  /** For each recreated topic, the highest offset reached in each partition. */
-  readonly #reached = new Map<string, number[]>()
+  readonly #topics = new Map<string, Reached>()
 
   learn (topicIds: TopicIds): void {
     for (const [topic, id] of topicIds) {
-      if ((this.#ids.get(topic) ?? id) !== id) this.#reached.set(topic, [])
-      this.#ids.set(topic, id)
+      const known = this.#topics.get(topic)
+      if (known?.id !== id) this.#topics.set(topic, { id, present: [], ever: known?.ever ?? [] })
     }
   }
 
   reach (offsets: Iterable<NextOffset>): void {
     for (const { topic, partition, offset } of offsets) {
-      const reached = this.#reached.get(topic)
-      if (reached !== undefined) reached[partition] = Math.max(reached[partition] ?? 0, offset)
+      const known = this.#topics.get(topic)
+      if (known === undefined) continue
+      known.present[partition] = Math.max(known.present[partition] ?? 0, offset)
+      known.ever[partition] = Math.max(known.ever[partition] ?? 0, offset)
     }
   }
 
   isOld ({ topic, partition, offset }: NextOffset): boolean {
-    const reached = this.#reached.get(topic)
-    return reached !== undefined && offset > (reached[partition] ?? 0)
+    const known = this.#topics.get(topic)
+    return offset > (known?.present[partition] ?? 0) && offset <= (known?.ever[partition] ?? 0)
   }
 }

@@ -74,6 +74,8 @@ t.test('commitOffset drops an offset of the old topic after the consumer has joi
   t.match(told.at(-1), { code: 'UNKNOWN_TOPIC_ID', message: /offset 5 was not committed/ })
   await consumer.commitOffset('numbers', 0, 1)
   t.same(await committedBy(raw), [1])
+  await consumer.commitOffset('numbers', 0, 6)
+  t.same(await committedBy(raw), [6], 'the program can still skip ahead')
   await Promise.all([consumer.close(), running])
 })
 
