@@ -8,6 +8,7 @@ import { openClient } from '../broker/kit.ts'
 import { runHere } from '../cli/in-process.ts'
 import { until } from '../until.ts'
 import { connect, group, numbers } from './consumer-kit.ts'
+import { createCompacted, loaded, write } from './table/kit.ts'
 
 t.setTimeout(600_000)
 
@@ -31,6 +32,14 @@ t.test('of several instances that ensure a topic, one creates it, and none chang
   t.equal(await admins[0]!.ensureTopic({ name: 'once', partitions: 5 }), false)
   t.equal((await admins[0]!.getTopicInfo('once')).partitions.length, 1)
   await t.rejects(admins[0]!.ensureTopic({ name: 'wide', replicas: 4 }), { code: 'INVALID_REPLICATION_FACTOR' })
+})
+
+t.test('a table catches up with leaders that their followers confirm', async t => {
+  await createCompacted(client, 'prices', 3)
+  const { table } = await loaded(connect(t, brokers.running.get(1)!), 'prices')
+  await write(client, 'prices', Object.fromEntries(numbers(20).map(key => [key, 'cheap'])))
+  await table.catchUp()
+  t.equal(table.size, 20)
 })
 
 t.test('consumers read from their racks, also after a follower has stopped or lost the replica', async t => {

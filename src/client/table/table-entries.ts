@@ -55,11 +55,16 @@ export class TableEntries {
     // A compacted topic can still hold messages without a key that were written before compaction was enabled.
     if (message.key === null) return
     const { value, offset, timestamp } = message
-    const key = packed(message.key)
+    const entry = value === null ? undefined : { value: packed(value), partition, offset, timestamp }
+    this.set(packed(message.key), partition, entry, onChange)
+  }
+
+  /** Replaces or removes a key's entry in one partition. @throws RingMQError  TABLE_FULL */
+  set (key: string, partition: number, added: Entry | undefined, onChange: EntryListener | undefined): void {
     const before = this.allOf(key)
     const after = before.filter(entry => entry.partition !== partition)
     if (after.length > 0) this.#warnOfSplitKey()
-    if (value !== null) after.push({ value: packed(value), partition, offset, timestamp })
+    if (added !== undefined) after.push(added)
     this.#reserve(bytesOf(key, after) - bytesOf(key, before))
     const [entry, ...older] = after.sort(newestFirst)
     if (entry === undefined) this.newest.delete(key)

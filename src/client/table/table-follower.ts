@@ -43,6 +43,9 @@ const reloadCodes: ReadonlySet<string> = new Set([
   'UNKNOWN_TOPIC_ID'
 ])
 
+/** How often a table looks for keys that retention has removed. */
+const expiryMs = 60_000
+
 export class TableFollower {
   readonly #router: TopicRouter
   readonly #admission: Admission
@@ -116,6 +119,7 @@ export class TableFollower {
       replay.grow(extent.topic)
       return replay.hasReached(extent)
     }, signal)
+    await this.#replay?.expire(extent)
   }
 
   /** Resolves when the condition is met. @throws RingMQError  TIMEOUT, or the error that stopped the table */
@@ -169,6 +173,10 @@ export class TableFollower {
 
   async #follow (start: ReplayStart): Promise<never> {
     const replay = new TableReplay(this.#router.cluster, start, this.#options)
+    // The replay reports outages, so a failed attempt needs no report of its own.
+    const expiring = setInterval(() => {
+      if (replay.hasRetention) this.catchUp(this.#stop).catch(() => {})
+    }, expiryMs).unref()
     try {
       while (!replay.hasReached(start)) await replay.advance(this.#stop)
       await this.#publish(replay)
@@ -177,6 +185,7 @@ export class TableFollower {
         await replay.advance(this.#stop)
       }
     } finally {
+      clearInterval(expiring)
       replay.close()
     }
   }

@@ -25,9 +25,15 @@ export interface TopicExtent {
   readonly offsets: ReadonlyMap<number, OffsetRange>
 }
 
-export interface ReplayStart extends TopicExtent {
+interface Cleanup {
   /** The topic's `delete.retention.ms`. */
   readonly tombstoneMs: number
+  /** Whether the policy is `compact,delete`. */
+  readonly hasRetention: boolean
+}
+
+export interface ReplayStart extends TopicExtent {
+  readonly cleanup: Cleanup
 }
 
 export interface ReplayOptions {
@@ -61,11 +67,11 @@ export async function findExtent (cluster: Cluster, name: string): Promise<Topic
 export async function findStart (router: TopicRouter, name: string): Promise<ReplayStart> {
   const { cluster } = router
   await router.find(name, false)
-  const tombstoneMs = await retrying(cluster.timeoutMs, inTime => inTime(tombstoneMsOf(cluster, name)), isOutage)
-  return { ...await findExtent(cluster, name), tombstoneMs }
+  const cleanup = await retrying(cluster.timeoutMs, inTime => inTime(cleanupOf(cluster, name)), isOutage)
+  return { ...await findExtent(cluster, name), cleanup }
 }
 
-async function tombstoneMsOf (cluster: Cluster, name: string): Promise<number> {
+async function cleanupOf (cluster: Cluster, name: string): Promise<Cleanup> {
   const settings = await cluster.effectiveSettings(name, ['cleanup.policy', 'delete.retention.ms'])
   const policy = settings.get('cleanup.policy')
   if (policy?.includes('compact') !== true) {
@@ -74,7 +80,7 @@ async function tombstoneMsOf (cluster: Cluster, name: string): Promise<number> {
       `a table needs a topic with cleanup.policy=compact, but ${name} has ${policy}, so retention would delete its keys`
     )
   }
-  return Number(settings.get('delete.retention.ms'))
+  return { tombstoneMs: Number(settings.get('delete.retention.ms')), hasRetention: policy.includes('delete') }
 }
 
 export class TableReplay {
@@ -89,12 +95,14 @@ export class TableReplay {
   readonly #refreshing: NodeJS.Timeout
   /** For each partition, the offset below which the entries reflect every committed message. */
   readonly #positions: number[] = []
-  #tombstoneMs: number
+  /** For each partition, an offset below which there are no entries. */
+  readonly #starts: number[] = []
+  #cleanup: Cleanup
 
-  constructor (cluster: Cluster, { topic, offsets, tombstoneMs }: ReplayStart, { bytesMax, onError }: ReplayOptions) {
+  constructor (cluster: Cluster, { topic, offsets, cleanup }: ReplayStart, { bytesMax, onError }: ReplayOptions) {
     this.entries = new TableEntries(topic.name, bytesMax)
     this.#topic = topic
-    this.#tombstoneMs = tombstoneMs
+    this.#cleanup = cleanup
     this.#cluster = cluster.apart(fetchTimeoutMs)
     // It names no rack, because only the leader's end offset proves that no tombstone was missed.
     this.#fetcher = new PartitionFetcher(this.#cluster, [], {
@@ -111,6 +119,10 @@ export class TableReplay {
     return this.#positions
   }
 
+  get hasRetention (): boolean {
+    return this.#cleanup.hasRetention
+  }
+
   hasReached ({ topic, offsets }: TopicExtent): boolean {
     return topic.id === this.#topic.id &&
       offsets.entries().every(([partition, { end }]) => (this.#positions[partition] ?? 0) >= end)
@@ -121,13 +133,33 @@ export class TableReplay {
     while (id === this.#topic.id && this.#positions.length < partitions.length) this.#addPartition(0)
   }
 
+  /**
+   * Removes the entries whose messages retention has deleted, which leaves no tombstone. It does so only if the extent
+   * is reached, because a key with a later message must not disappear in between.
+   */
+  async expire (extent: TopicExtent): Promise<void> {
+    const moved = [...extent.offsets].filter(([partition, { start }]) => start > (this.#starts[partition] ?? 0))
+    if (moved.length === 0 || !this.hasReached(extent)) return
+    for (const key of this.entries.newest.keys()) {
+      if (this.#turns.isDue()) await this.#turns.next()
+      if (this.#cluster.closed.aborted) return
+      // The oldest goes first, so that no expired value is uncovered.
+      for (const { partition, offset } of this.entries.allOf(key).reverse()) {
+        const start = extent.offsets.get(partition)?.start ?? 0
+        if (offset < start) this.entries.set(key, partition, undefined, this.onChange)
+      }
+    }
+    for (const [partition, { start }] of moved) this.#starts[partition] = start
+  }
+
   #addPartition (from: number): void {
+    this.#starts.push(from)
     this.#fetcher.add({ topic: this.#topic.name, partition: this.#positions.push(from) - 1, from })
   }
 
   async #refresh (): Promise<void> {
     this.grow((await this.#cluster.topics([this.#topic.name]))[0]!)
-    this.#tombstoneMs = await tombstoneMsOf(this.#cluster, this.#topic.name)
+    this.#cleanup = await cleanupOf(this.#cluster, this.#topic.name)
   }
 
   /**
@@ -154,11 +186,11 @@ export class TableReplay {
   }
 
   #checkTombstones ({ behindMs }: Chunk): void {
-    if (behindMs <= Math.max(this.#tombstoneMs, tombstoneMsMin)) return
+    if (behindMs <= Math.max(this.#cleanup.tombstoneMs, tombstoneMsMin)) return
     throw new RingMQError(
       'TABLE_STALE',
       `the table of ${this.#topic.name} reloads, because it may have missed deletions: it was behind for ` +
-        `${behindMs} ms, and delete.retention.ms is ${this.#tombstoneMs}`,
+        `${behindMs} ms, and delete.retention.ms is ${this.#cleanup.tombstoneMs}`,
       { canRetry: true }
     )
   }

@@ -3,7 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { keyPartition } from '../../../src/base/encoding/murmur2.ts'
 import { RingMQ } from '../../../src/index.ts'
-import { openBroker } from '../../broker/kit.ts'
+import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
+import { openBroker, openClient } from '../../broker/kit.ts'
 import { until } from '../../until.ts'
 import { connect, numbers } from '../consumer-kit.ts'
 import { recordsIn } from '../transaction-kit.ts'
@@ -204,4 +205,26 @@ t.test('a tombstone in another partition than its key, and an async listener, ea
   const listening = await loaded(client, 'warned', { onChange: (async () => {}) as () => void })
   await listening.table.set('b', '1')
   t.match(texts(), { length: 1, 0: /^table warned: onChange returned a promise/ })
+})
+
+t.test('a table drops the keys that retention has removed, in catchUp and by itself', async t => {
+  await createCompacted(client, 'expiring', 1, { 'cleanup.policy': 'compact,delete' })
+  await write(client, 'expiring', { a: '1', b: '1', c: '1' })
+  const intervals = t.capture(globalThis, 'setInterval', setInterval)
+  const { table, changes, errors } = await loaded(client, 'expiring')
+  const raw = await openClient(t, broker)
+  const removeBelow = async (offset: number): Promise<unknown> =>
+    await raw.call(deleteRecords, 2, {
+      topics: [{ name: 'expiring', partitions: [{ index: 0, offset }] }],
+      timeoutMs: 30_000
+    })
+  await write(client, 'expiring', { a: '2' })
+  await removeBelow(2)
+  await table.catchUp()
+  t.strictSame(Object.fromEntries(table), { a: '2', c: '1' })
+  await removeBelow(3)
+  for (const [tick, ms] of intervals.args()) if (ms === 60_000) tick()
+  await until(() => table.size === 1)
+  t.strictSame(changes.slice(3), ['a: 1 > 2', 'b: 1 > -', 'c: 1 > -'])
+  t.strictSame(errors, [])
 })
