@@ -217,7 +217,8 @@ function registered (
   return { errorCode: ErrorCode.NONE, errorMessage: null, nodeId, member, record }
 }
 
-function collision ({ name }: BrokerRegistration): RegistrationDecided {
+/** The active controller's rejection of a data folder while another one of the same node is running. */
+export function collision ({ name }: BrokerRegistration): RegistrationDecided {
   return rejection(
     ErrorCode.DUPLICATE_RESOURCE,
     `a broker with node_id ${name} and another data folder is part of this cluster and running: ` +

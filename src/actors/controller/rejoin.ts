@@ -15,9 +15,10 @@ import type { PeerAddress } from '../../replica/link-messages.ts'
 import { admissionLevel } from '../../base/versions.ts'
 import type { MetadataState } from './metadata/state.ts'
 import type { ControllerOptions } from './options.ts'
+import { collision } from './registration.ts'
 
 const joinBackOff = { firstMs: 1000, msMax: 4000 }
-/** A starting broker yields after it has been rejected for this many sessions. */
+/** A starting broker yields after its successor has run beside it for this many sessions. */
 const claimSessions = 10
 
 /** The outcome of one round of join requests. */
@@ -31,13 +32,13 @@ export interface JoinAttempted extends Message {
   readonly isRemoved?: true
 }
 
-type RejoinOptions = Pick<ControllerOptions, 'comeBack' | 'isFresh' | 'note' | 'onRemoved' | 'timing'>
+type RejoinOptions = Pick<ControllerOptions, 'comeBack' | 'isFresh' | 'note' | 'onRemoved' | 'registration' | 'timing'>
 
 export class Rejoin {
   readonly #options: RejoinOptions
   readonly #state: MetadataState
   #isBack: boolean
-  #rejectedSince = Infinity
+  #collidingSince = Infinity
   #hasClaimExpired = false
   /** When this broker started or last knew a leader. Infinity after a rejection. */
   #inTouchAt: number | undefined
@@ -79,10 +80,12 @@ export class Rejoin {
   onAttempted ({ peers, rejection, isRemoved }: JoinAttempted, isServing: boolean, out: Outbox, now: number): void {
     this.#isInFlight = false
     this.#dueAt = now + backOffMs(joinBackOff, ++this.#attempts)
+    // Only the active controller knows that the successor runs, so an outage must not use up the claim.
+    const collides = rejection === collision(this.#options.registration).errorMessage
+    this.#collidingSince = collides ? Math.min(this.#collidingSince, now) : Infinity
+    this.#hasClaimExpired ||= now - this.#collidingSince > claimSessions * this.#options.timing.sessionMs
     // If no broker gave a definite response, the previous outcome stands.
     if (peers.length === 0 && rejection === undefined) return
-    this.#rejectedSince = rejection === undefined ? Infinity : Math.min(this.#rejectedSince, now)
-    this.#hasClaimExpired = now - this.#rejectedSince > claimSessions * this.#options.timing.sessionMs
     // A running broker asks until the active controller decides. If it cannot yield, asking could displace another.
     this.#wasAbsent = rejection !== undefined && isRemoved !== true && this.yields
     if (rejection !== undefined) this.#inTouchAt = Infinity

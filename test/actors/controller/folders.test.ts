@@ -313,3 +313,39 @@ t.test('a replaced folder that has waited beside its successor takes its place o
   cluster.advance(15_000)
   t.match(brokerOf(cluster, 3), { member: 3, fenced: false })
 })
+
+/** Broker 3 has run on an empty folder for a while, and is now started on its own folder again. */
+function withCorrectedMistake (): Cluster {
+  const { cluster, paused, successor } = withPausedBroker()
+  cluster.advance(120_000)
+  successor.up = false
+  cluster.nodes.unshift(paused)
+  cluster.restart(3)
+  return cluster
+}
+
+t.test('a folder returns long after it was replaced by mistake', async t => {
+  const cluster = withCorrectedMistake()
+  cluster.advance(15_000)
+  t.match(brokerOf(cluster, 3), { member: 3, fenced: false })
+})
+
+t.test('time without an active controller does not cost a returning folder its place', async t => {
+  const cluster = withCorrectedMistake()
+  cluster.advance(2000)
+  cluster.depose()
+  cluster.advance(120_000)
+  cluster.elect(1)
+  cluster.advance(20_000)
+  t.match(brokerOf(cluster, 3), { member: 3, fenced: false })
+})
+
+t.test('a deposed controller does not stop a broker, which may have its place back', async t => {
+  const { cluster } = withPausedBroker()
+  const deposed = cluster.node(1)
+  deposed.replica.confirmedRound = 0
+  const correlation = deposed.ask({ kind: 'join', body: { ...registration(3, newest), yields: true } })
+  cluster.settle()
+  cluster.elect(2)
+  t.match(deposed.respond(correlation), { errorCode: ErrorCode.NOT_CONTROLLER })
+})

@@ -803,3 +803,21 @@ t.test('a broker that leads nothing corrects the thread ports of its last run', 
   cluster.advance(2000)
   t.equal(ports(), undefined)
 })
+
+t.test('the drain of a dead broker starts no more moves than may run when it returns, and blocks no other', async t => {
+  const cluster = Cluster.ready()
+  joined(cluster, 4)
+  const assignments = [...Array.from({ length: 250 }, () => [4]), [3]]
+  const topics = [{ name: 'orders', partitions: 251, replicas: 1, config: {}, assignments }]
+  requested(cluster, 1, { kind: 'create-topics', topics, validateOnly: false, timeoutMs: 5000 })
+  cluster.stop(4)
+  cluster.advance(8000)
+  const drain = (nodeId: number): number =>
+    requested(cluster, 1, { kind: 'drain-broker', nodeId, drain: true }).partitionsLeft
+  drain(4)
+  cluster.advance(12_000)
+  t.equal(listed(cluster).length, 100)
+  const before = drain(3)
+  cluster.advance(12_000)
+  t.same([drain(3), listed(cluster).length], [before - 1, 100])
+})

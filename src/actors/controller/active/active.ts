@@ -34,7 +34,7 @@ import { noNode } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'
 import type { BrokerState, MetadataState } from '../metadata/state.ts'
 import { metadataGroup } from './metadata-voters.ts'
-import { advancingMoves, neededMoves, replicasLeft } from './mover.ts'
+import { advancingMoves, movesMax, neededMoves, replicasLeft } from './mover.ts'
 import type { ControllerOptions } from '../options.ts'
 import { ProducerIds } from './producer-ids.ts'
 import { decideSilence } from './silence-decisions.ts'
@@ -52,11 +52,6 @@ import {
 } from './topic-decisions.ts'
 import { topicNotes } from './topic-notes.ts'
 
-/**
- * The controller starts moves of its own (to empty a broker, or to replace or add replicas) only while fewer than this
- * many moves are advancing.
- */
-const movesMax = 100
 /** The maximum number of partitions that one check hands over to their preferred leaders. */
 const handOversMax = 20
 
@@ -336,9 +331,10 @@ export class Active {
       }
       this.#parts.publish()
       for (const { fields, text } of notes) this.#options.note(fields, text)
-      // Operators switch brokers off on these replies, and without a commit nothing shows that they are current.
+      // Brokers stop or are switched off on these replies, and without a commit nothing shows that they are current.
       const isProgress = request.kind === 'list-reassignments' || request.kind === 'drain-broker'
-      if (isProgress && records.length === 0) this.#confirm(request, reply, respond, out)
+      const isDismissal = reply.kind === 'joined' && reply.errorCode === ErrorCode.BROKER_ID_NOT_REGISTERED
+      if ((isProgress || isDismissal) && records.length === 0) this.#confirm(request, reply, respond, out)
       else respond(reply, out)
     }, out)
   }

@@ -10,6 +10,12 @@ import type { Members, PartitionReassigned } from '../metadata/record.ts'
 import { targetOf, type MetadataState } from '../metadata/state.ts'
 import { moveTo, replaced } from './reassignment.ts'
 
+/**
+ * The controller starts moves of its own (to empty a broker, or to replace or add replicas) only while fewer than this
+ * many moves are advancing.
+ */
+export const movesMax = 100
+
 export interface MoverContext {
   readonly state: MetadataState
   /** The brokers that may be assigned partitions. */
@@ -24,6 +30,7 @@ export function neededMoves ({ state, candidates }: MoverContext, count: number)
   const records: PartitionReassigned[] = []
   if (leaving.size === 0 || count <= 0) return records
   const loads = candidates.map(candidate => ({ ...candidate }))
+  const live = liveMembers(state)
   for (const topic of state.topics.values()) {
     // While consumer groups migrate from memory into `__consumer_offsets`, that topic must stay on the broker that
     // holds them.
@@ -31,6 +38,9 @@ export function neededMoves ({ state, candidates }: MoverContext, count: number)
     for (const [partition, assignment] of topic.partitions.entries()) {
       const before = targetOf(assignment)
       if (!before.some(member => leaving.has(member))) continue
+      // Moves that wait for a dead broker all begin to copy when it returns, so their number is bounded too.
+      const wouldWait = assignment.origin === null && !hasMajority(before, live)
+      if (wouldWait && state.movingCount + records.length >= movesMax) continue
       const after = withoutLeaving(before, leaving, state, loads, isInternal(topic))
       const record = moveTo({ id: topic.id, partition: partition as PartitionIndex }, assignment, after)
       if (record !== undefined) records.push(record)
@@ -45,16 +55,22 @@ export function neededMoves ({ state, candidates }: MoverContext, count: number)
  * copies nothing and may never end, so it must not keep others from starting.
  */
 export function advancingMoves (state: MetadataState): number {
-  const live = new Set(state.brokers.values().filter(({ fenced }) => !fenced).map(({ member }) => member))
-  const hasMajority = (members: Members): boolean => 2 * members.filter(one => live.has(one)).length > members.length
+  const live = liveMembers(state)
   let count = 0
   for (const { assignment } of state.moving()) {
     const { adding, origin, replicas } = assignment
-    if (adding.every(one => live.has(one)) && hasMajority(origin ?? replicas) && hasMajority(targetOf(assignment))) {
-      count++
-    }
+    const hasMajorities = hasMajority(origin ?? replicas, live) && hasMajority(targetOf(assignment), live)
+    if (hasMajorities && adding.every(one => live.has(one))) count++
   }
   return count
+}
+
+function liveMembers ({ brokers }: MetadataState): ReadonlySet<MemberId> {
+  return new Set(brokers.values().filter(({ fenced }) => !fenced).map(({ member }) => member))
+}
+
+function hasMajority (members: Members, live: ReadonlySet<MemberId>): boolean {
+  return 2 * members.filter(one => live.has(one)).length > members.length
 }
 
 /**
