@@ -36,16 +36,18 @@ export interface ControllerParts extends ReactorParts {
 export async function openVotes ({ context, ports, logger }: ReactorParts): Promise<Actor> {
   const folder = join(context.init.config.dataDir, 'meta')
   const store = await HardStateStore.open(ports.disk, folder)
-  if (store.damagedBytes > 0) {
+  const isUnsure = store.mayLackStates(context.init.amnesia)
+  if (isUnsure) {
     logger.warn(
-      { file: join(folder, 'hard-state'), bytes: store.damagedBytes },
-      'skipped damaged entries among the votes'
+      { file: join(folder, 'hard-state') },
+      'stored votes are damaged; replicas vote again once they have heard from the others'
     )
   }
   return new Votes(
     store,
     async () => await spendReserve(ports.disk, folder),
-    controllerId(context.threads)
+    controllerId(context.threads),
+    isUnsure
   )
 }
 

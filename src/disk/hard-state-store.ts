@@ -73,6 +73,13 @@ function decodeEntries (bytes: Uint8Array, states: Map<string, HardState>): { si
   return { size, damagedBytes }
 }
 
+/** Whether the bytes can be the start of an entry, as a write leaves it on a full disk. */
+function isCutShort (tail: Uint8Array): boolean {
+  if (tail.length < headBytes + fixedBytes) return true
+  const length = new DataView(tail.buffer, tail.byteOffset).getUint32(0)
+  return length <= entryBytesMax && headBytes + length > tail.length
+}
+
 function isNewer ({ term }: HardState, known: HardState | undefined): boolean {
   return known === undefined || term > known.term || (term === known.term && known.vote <= 0)
 }
@@ -87,6 +94,8 @@ export async function readVotedGroups (disk: Disk, folder: string): Promise<Read
 export class HardStateStore {
   /** The invalid bytes that {@link open} skipped, apart from a torn tail. */
   damagedBytes = 0
+  /** Whether {@link open} found an invalid end that only a power loss or damage explains. */
+  #hadGarbledTail = false
   readonly #disk: Disk
   readonly #path: string
   readonly #states: Map<string, HardState>
@@ -130,6 +139,7 @@ export class HardStateStore {
     }
     const store = new HardStateStore(disk, path, states, file, size)
     store.damagedBytes = damagedBytes
+    store.#hadGarbledTail = !isCutShort(bytes.subarray(size))
     store.#mustRewrite = damagedBytes > 0
     return store
   }
@@ -137,6 +147,11 @@ export class HardStateStore {
   /** Returns the group's last durably saved state. */
   get (group: string): HardState | undefined {
     return this.#states.get(group)
+  }
+
+  /** Whether damage may have destroyed saved states. A power loss garbles only the end that was not yet saved. */
+  mayLackStates (afterPowerLoss: boolean): boolean {
+    return this.damagedBytes > 0 || (this.#hadGarbledTail && !afterPowerLoss)
   }
 
   /** The groups that have a state. */

@@ -14,6 +14,8 @@ export interface VoteRead extends Reply {
   readonly term: Term
   /** 0 if no vote was cast in that term. */
   readonly vote: MemberId
+  /** Whether the store was damaged, so that a later term or vote may have been lost. */
+  readonly isUnsure: boolean
 }
 
 /**

@@ -36,6 +36,7 @@ export class Votes implements Actor<VotesMessage> {
   readonly #store: HardStateStore
   readonly #spendReserve: () => Promise<void>
   readonly #controller: ActorId | undefined
+  readonly #isUnsure: boolean
   /** The Raft groups of each topic, as of the last time that the controller was asked about deleted topics. */
   #checked = new Map<TopicId, string[]>()
   /** For each group with saves in flight, the newest request and the number of requests. */
@@ -44,11 +45,13 @@ export class Votes implements Actor<VotesMessage> {
   /**
    * @param spendReserve  frees the disk space that is reserved for votes
    * @param controller    knows which topics were deleted; without it all votes are kept
+   * @param isUnsure      whether the store may have lost votes
    */
-  constructor (store: HardStateStore, spendReserve: () => Promise<void>, controller?: ActorId) {
+  constructor (store: HardStateStore, spendReserve: () => Promise<void>, controller?: ActorId, isUnsure = false) {
     this.#store = store
     this.#spendReserve = spendReserve
     this.#controller = controller
+    this.#isUnsure = isUnsure
   }
 
   started (out: Outbox): void {
@@ -60,7 +63,13 @@ export class Votes implements Actor<VotesMessage> {
       case 'read-vote': {
         const { replyTo, correlation, group } = message
         const { term, vote } = this.#store.get(group) ?? { term: 0 as Term, vote: noMember }
-        out.tell<VoteRead>(replyTo, { kind: 'vote-read', correlation, term, vote: vote as MemberId })
+        out.tell<VoteRead>(replyTo, {
+          kind: 'vote-read',
+          correlation,
+          term,
+          vote: vote as MemberId,
+          isUnsure: this.#isUnsure
+        })
         break
       }
       case 'save-vote':

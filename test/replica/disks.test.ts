@@ -1,5 +1,6 @@
 /** Replicas whose disks keep failing, or are synced in different ways. */
 import t from 'tap'
+import { replaceWhole } from '../../src/disk/checked-file.ts'
 import { ValuesCluster } from './values.ts'
 
 for (const initial of [[1], [1, 2, 3]]) {
@@ -47,3 +48,29 @@ t.test('with a different flush mode on each member, a power loss of any one lose
   }
   t.same([cluster.committed.size, cluster.crashes], [9 * 7, []])
 })
+
+const votesPath = '/data/meta/hard-state'
+const voteDamages: Array<[name: string, power: boolean, change: (bytes: Buffer) => Uint8Array, waits: boolean]> = [
+  ['a lost last sector', false, bytes => bytes.fill(0), true],
+  ['a lost earlier sector', true, bytes => Buffer.concat([Buffer.alloc(512), bytes]), true],
+  ['a write that a power loss tore', true, bytes => Buffer.concat([bytes, Buffer.alloc(512)]), false],
+  ['a write that a full disk cut short', false, bytes => Buffer.concat([bytes, bytes.subarray(0, 16)]), false]
+]
+
+for (const [name, power, change, waits] of voteDamages) {
+  t.test(`after ${name} in its votes, a replica ${waits ? 'waits for an absent voter' : 'votes at once'}`, async t => {
+    const cluster = new ValuesCluster({ config: { flush: 'always' } })
+    await cluster.append(1)
+    await cluster.even()
+    const damaged = cluster.followers[0]!
+    for (const node of cluster.live) node.crash(power)
+    await cluster.within(replaceWhole(damaged.disk, votesPath, [change(Buffer.from(damaged.disk.peek(votesPath)))]))
+    damaged.start()
+    cluster.at(damaged.member % 3 + 1).start()
+    await cluster.run(20_000)
+    t.equal(cluster.leader === undefined, waits)
+    await cluster.run(60_000)
+    await cluster.append(1)
+    t.same([cluster.check(), cluster.crashes], [[], []])
+  })
+}

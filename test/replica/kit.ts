@@ -175,10 +175,13 @@ export class Node<State extends DerivedState = DerivedState> {
         this.replies.push(message as Message & { correlation: number })
       }
     })))
-    started(system.start(votesId, async () =>
-      new Votes(await HardStateStore.open(disk, '/data/meta'), async () => {
+    started(system.start(votesId, async () => {
+      const store = await HardStateStore.open(disk, '/data/meta')
+      const spendReserve = async (): Promise<void> => {
         disk.capacity += 1 << 20
-      })))
+      }
+      return new Votes(store, spendReserve, undefined, store.mayLackStates(this.#boot > 1))
+    }))
     started(system.start(groupId, async () => {
       const state = owner.state()
       const replicaState = new ReplicaState(this.cluster.initial, state)
