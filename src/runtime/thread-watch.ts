@@ -24,7 +24,7 @@ const stretchMax = 12
 /** The last value seen of a thread's heartbeat counter, and what has happened since it was first seen. */
 interface Seen {
   readonly beat: number
-  readonly since: number
+  since: number
   starvedMs: number
   /** Read only while the beat stands still. */
   times?: ThreadTimes | undefined
@@ -57,7 +57,8 @@ export class ThreadWatch {
     const { onEvent, onSilent, silentMs, threads } = this.#options
     const now = systemClock.monotonicMs()
     const elapsedMs = now - this.#checkedAt
-    // If this thread was stalled itself, an unchanged beat says nothing about the other threads.
+    // If this thread was stalled itself, an unchanged beat says nothing about that time. Earlier silence still
+    // counts, or a busy machine could hide an endless loop for ever.
     const late = elapsedMs > this.#checkIntervalMs * 2
     this.#checkedAt = now
     const silentMsMax = silentMs / (this.#isMemoryHigh() ? 4 : 1)
@@ -65,11 +66,15 @@ export class ThreadWatch {
     for (const thread of threads()) {
       const before = this.#seen.get(thread)
       const { beat } = thread
-      const isStill = before?.beat === beat && !late
+      const isStill = before?.beat === beat
       seen.set(thread, isStill ? before : { beat, since: now, starvedMs: 0 })
       if (!isStill) continue
       const { since, times } = before
       before.times = thread.readTimes()
+      if (late) {
+        before.since += elapsedMs
+        continue
+      }
       before.starvedMs += starvedMs(times, before.times, elapsedMs)
       if (now - since < Math.min(silentMsMax + before.starvedMs, silentMsMax * stretchMax)) continue
       onEvent({ kind: 'thread-silent', thread: thread.thread, silentMs: now - since, actor: thread.currentActor })

@@ -7,8 +7,8 @@ import { ownTaskId, type ThreadTimes, threadTimes } from '../../src/runtime/thre
 import { ThreadWatch } from '../../src/runtime/thread-watch.ts'
 import type { Thread } from '../../src/runtime/thread.ts'
 
-/** Returns the seconds after which a thread without a beat is reported. */
-function secondsToReport (timesAt: (nowMs: number) => ThreadTimes | undefined): number | undefined {
+/** Returns the seconds after which a thread without a beat is reported, with checks `gapsMs` apart in turn. */
+function secondsToReport (timesAt: (nowMs: number) => ThreadTimes | undefined, gapsMs = [1000]): number | undefined {
   let nowMs = 0
   const reported: number[] = []
   const thread = { beat: 1, readTimes: () => timesAt(nowMs) } as Thread
@@ -21,7 +21,7 @@ function secondsToReport (timesAt: (nowMs: number) => ThreadTimes | undefined): 
     onEvent: () => {},
     onSilent: () => reported.push(nowMs / 1000)
   })
-  for (; nowMs < 100_000; nowMs += 1000) mock.timers.tick(1000)
+  for (let check = 0; nowMs < 100_000; nowMs += gapsMs[check++ % gapsMs.length]!) mock.timers.tick(1000)
   watch.close()
   mock.reset()
   return reported[0]
@@ -34,6 +34,10 @@ t.test('time in which a thread waits for a core is no silence, up to a bound', a
   t.equal(secondsToReport(now => ({ isRunnable: true, ranMs: now / 10, waitedMs: 0 })), 41, 'it gets a tenth of a core')
   t.equal(secondsToReport(now => ({ isRunnable: false, ranMs: 1, waitedMs: now / 2 })), 9, 'it waits half of the time')
   t.equal(secondsToReport(() => ({ isRunnable: true, ranMs: 1, waitedMs: 0 })), 60, 'it never runs')
+})
+
+t.test('stalls of the watchdog itself neither count as silence nor hide it', async t => {
+  t.equal(secondsToReport(() => undefined, [1000, 1000, 10_000]), 25)
 })
 
 t.test('the kernel reports this thread as running', { skip: !existsSync('/proc/self/schedstat') }, async t => {
