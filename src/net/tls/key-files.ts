@@ -4,6 +4,7 @@
  */
 import crypto, { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { markedEncoding } from '../../base/text/text-encoding.ts'
+import { parsePkcs12 } from './pkcs12.ts'
 import { elementsIn, hasSigned, tags } from './x509-fields.ts'
 
 export interface KeyFile {
@@ -66,23 +67,16 @@ export function keyIn ({ name, bytes }: KeyFile, password: Password): KeyObject 
   )
 }
 
-type ParsePkcs12 = (bytes: Buffer, options: { passphrase: string | undefined }) => {
-  privateKey: KeyObject | null
-  certificate: X509Certificate | null
-  additionalCertificates: X509Certificate[]
-}
-
 /** Opens a PKCS #12 file. Node's option `pfx` is no substitute, because it would trust the CAs in the file. */
 export function storeIn (
   { name, bytes }: KeyFile,
   password: Password
 ): { key: KeyObject | undefined, certificates: X509Certificate[] } {
-  const { parsePKCS12 } = crypto as { parsePKCS12?: ParsePkcs12 }
+  const { parsePKCS12 = parsePkcs12 } = crypto as { parsePKCS12?: typeof parsePkcs12 }
   const conversion = 'convert it to PEM with "openssl pkcs12 -legacy -in FILE -out all.pem"'
   if (!isBinary(bytes)) {
     throw new Error(`${name} is not PKCS #12; convert a JKS store with "keytool -importkeystore -deststoretype pkcs12"`)
   }
-  if (parsePKCS12 === undefined) throw new Error(`${name} needs Node.js 26.10 or newer; or ${conversion}`)
   try {
     const { privateKey, certificate, additionalCertificates } = parsePKCS12(bytes, { passphrase: password.text })
     return { key: privateKey ?? undefined, certificates: [certificate ?? [], additionalCertificates].flat() }
@@ -93,7 +87,7 @@ export function storeIn (
     if (/mac.verify|decrypt/i.test(cause)) {
       throw new Error(`${name} cannot be decrypted; put its password into ${password.name}`)
     }
-    throw new Error(`${name} is cut off or damaged (${code})`)
+    throw new Error(`${name} is cut off or damaged; if other tools can read it, ${conversion}`)
   }
 }
 
