@@ -1,9 +1,11 @@
 import { rm, writeFile } from 'node:fs/promises'
 import t from 'tap'
 import { SignInWatch } from '../../src/broker/sign-in-watch.ts'
+import { IdentityProvider, newChallenge } from '../../src/net/http/console/identity-provider.ts'
 import { SecurityFiles } from '../../src/security/security-files.ts'
 import { runHere } from '../cli/in-process.ts'
 import { clientSecret, startProvider } from '../console/browser/provider.ts'
+import { send } from '../console/door-kit.ts'
 import { openSecuredBroker, securityFolder } from '../security/kit.ts'
 import { until } from '../until.ts'
 
@@ -27,6 +29,26 @@ t.test('each wrong setting is named', async t => {
     t.match(await new SignInWatch({ ...settings, ...change }, new SecurityFiles(), logger).check(), problem)
   }
 })
+
+for (const proof of ['none', 'client_secret_basic'] as const) {
+  t.test(`a user signs in where the provider takes only the client authentication ${proof}`, async t => {
+    const { issuer, settings } = await startProvider(t, folder, 'https://console.test', proof)
+    if (proof === 'none') settings.oauthClientSecretFile = ''
+    const files = new SecurityFiles()
+    t.equal(await new SignInWatch(settings, files, logger).check(), undefined)
+    const provider = await IdentityProvider.discover(settings, files.current.providerAccess!)
+    const challenge = newChallenge()
+    let url = new URL(await provider.authorizationUrl(challenge))
+    const cookies: string[] = []
+    for (const form of ['', '?user=anna', '']) {
+      const sending = { ca: folder.ca, headers: { cookie: cookies.join('; ') } }
+      const { headers } = await send(new URL(issuer).host, url.pathname + url.search + form, sending)
+      cookies.push(...(headers['set-cookie'] ?? []).map(line => line.split(';')[0]!))
+      url = new URL(headers.location!, issuer)
+    }
+    t.has(await provider.redeem(url.searchParams, challenge), { sub: 'anna' })
+  })
+}
 
 t.test('the last good secret outlasts a bad file and an outage', async t => {
   const files = new SecurityFiles()

@@ -15,7 +15,12 @@ export const clientSecret = 'a secret: with+signs'
 const loginPage = '<!doctype html><link rel="icon" href="data:,"><form><input name="user" aria-label="Account">' +
   '<button>Continue</button><button name="cancel">Cancel</button></form>'
 
-export async function startProvider (t: Test, folder: SecurityFolder, publicUrl: string) {
+export async function startProvider (
+  t: Test,
+  folder: SecurityFolder,
+  publicUrl: string,
+  proof: 'none' | 'client_secret_basic' | 'client_secret_post' = 'client_secret_post'
+) {
   const server = createServer(await folder.serverCertificate())
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => server.close().closeAllConnections())
@@ -26,9 +31,11 @@ export async function startProvider (t: Test, folder: SecurityFolder, publicUrl:
     clients: [{
       client_id: 'console',
       client_secret: clientSecret,
+      token_endpoint_auth_method: proof,
       redirect_uris: [`${publicUrl}/ui/sign-in/callback`],
       id_token_signed_response_alg: 'ES256'
     }],
+    clientAuthMethods: [proof],
     jwks: { keys: [{ ...await exportJWK(privateKey), ...header }] },
     cookies: { keys: ['test'] },
     features: { devInteractions: { enabled: false } },

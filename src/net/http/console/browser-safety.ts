@@ -73,10 +73,14 @@ export function proxyProblem (headers: IncomingHttpHeaders, listed: readonly str
  * in these headers, but no other site can make a browser do so.
  */
 export function usesHttps (headers: IncomingHttpHeaders, isTls: boolean, publicUrl: string): boolean {
-  const { origin, host, referer = '', 'x-forwarded-proto': forwarded } = headers
+  const { origin, host, referer = '', 'x-forwarded-proto': forwarded, 'sec-fetch-site': site = 'same-origin' } = headers
   if (`${publicUrl}/`.startsWith(`https://${host}/`)) return true
   if (origin !== undefined) return origin.startsWith('https:')
-  return referer.startsWith('https:') || (forwarded === undefined ? isTls : /^https/i.test(String(forwarded)))
+  if (referer.startsWith('https:')) return true
+  if (forwarded !== undefined) return /^https/i.test(String(forwarded))
+  // A proxy may serve plain HTTP in front of a TLS listener. Browsers send Sec-Fetch-Site to every https address, so a
+  // link from a plain page to such an address does not pass for that.
+  return isTls && !(referer.startsWith('http:') && site === 'same-origin')
 }
 
 const nameOf = (host: string): string | undefined =>

@@ -70,6 +70,8 @@ t.test('over https, a cookie needs exactly the prefix that browsers protect', as
   const prefixes = ['__Host-', '', '\u00a0__Host-', '__host-', '=__Host-']
   t.same(prefixes.filter(prefix => cookies().read(`a=b; ${prefix}${cookie}`, origin, true)), ['__Host-'])
   t.ok(usesHttps({}, true, ''))
+  t.notOk(usesHttps({ referer: 'http://proxy/ui' }, true, ''), 'a plain proxy in front of a TLS listener')
+  t.ok(usesHttps({ referer: 'http://sibling/', 'sec-fetch-site': 'same-site' }, true, ''))
   t.ok(usesHttps({ 'x-forwarded-proto': 'https' }, false, ''))
   t.ok(usesHttps({ referer: 'https://a/ui' }, false, ''))
   t.ok(usesHttps({ host: 'a', origin: 'http://a' }, false, 'https://a/mq'))
