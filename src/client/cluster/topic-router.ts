@@ -22,6 +22,8 @@ export class TopicRouter {
   readonly #inFlight = new Map<string, Promise<KnownTopic>>()
   /** Topic names, keyed by the first 8 digits of the topic id. */
   readonly #byPrefix = new Map<string, string>()
+  /** Size limits that may not be read. Brokers audit each denial, so a short `topicAgeMsMax` must not repeat it. */
+  readonly #denied = new Map<string, { readonly limit: SizeLimit, readonly untilMs: number }>()
   #list: Promise<TopicInfo[]> | undefined
 
   constructor (cluster: Cluster) {
@@ -64,7 +66,7 @@ export class TopicRouter {
       if (info === undefined || info.partitions.length === 0) {
         throw new BrokerError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
       }
-      return { ...info, ...await inTime(this.cluster.sizeLimit(name)) }
+      return { ...info, ...await inTime(this.#sizeLimit(name)) }
     }, error => isRetriable(error) && (!isUnknown(error) || systemClock.monotonicMs() - startedMs < unknownMsMax))
       .catch(error => {
         throw isUnknown(error)
@@ -73,6 +75,17 @@ export class TopicRouter {
       })
     this.learn(topic)
     return topic
+  }
+
+  async #sizeLimit (name: string): Promise<SizeLimit> {
+    const denied = this.#denied.get(name)
+    if (denied !== undefined && systemClock.monotonicMs() < denied.untilMs) return denied.limit
+    const limit = await this.cluster.sizeLimit(name)
+    if (limit.isLimitHidden === true && this.cluster.topicAgeMsMax !== undefined) {
+      if (this.#denied.size >= topicsMax) this.#denied.clear()
+      this.#denied.set(name, { limit, untilMs: systemClock.monotonicMs() + ageMsMax })
+    }
+    return limit
   }
 
   /** Like {@link get}, but takes the first 8 digits of the topic id. */

@@ -2,6 +2,7 @@
 import t from 'tap'
 import { GroupAdmin } from '../../../src/client/admin/group-admin.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
+import { TopicRouter } from '../../../src/client/cluster/topic-router.ts'
 import { TransactionState } from '../../../src/index.ts'
 import { BrokerStorage, JobQueue, Task } from '../../../src/jobs/index.ts'
 import { temporaryFolder } from '../../broker/kit.ts'
@@ -53,6 +54,25 @@ t.test('the rights that the manual names are enough to release ordered slots', a
   await t.rejects(admin.releaseSlots(topic, { deleteMessages: true }), denial('Read', 'topic', topic))
   await stage.allow([{ ...onTopic, operation: 'Read' }])
   t.same(await admin.releaseSlots(topic, { deleteMessages: true }), { freed: 1, kept: 0 })
+})
+
+t.test('a client that looks topics up often does not repeat a denied request for the size limit', async t => {
+  await stage.addTopic('hidden')
+  const login = await stage.addUser('poster')
+  await stage.grant('poster', 'producer', { topic: ['hidden'] })
+  await stage.revoke('poster', { operation: 'DescribeConfigs' })
+  const cluster = new Cluster({
+    ...login,
+    brokers: [broker],
+    timeoutMs: 60_000,
+    topicAgeMsMax: 0
+  })
+  t.teardown(() => cluster.close())
+  const router = new TopicRouter(cluster)
+  await until(async () => (await router.find('hidden', false)).isLimitHidden === true)
+  const requests = t.capture(cluster, 'sizeLimit', cluster.sizeLimit)
+  t.has(await router.find('hidden', false), { isLimitHidden: true })
+  t.equal(requests().length, 0)
 })
 
 t.test('producer: sends ordered messages, and sends, changes and cancels delayed ones', async t => {
