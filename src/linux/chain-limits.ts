@@ -11,8 +11,8 @@ import { ffiProblem, loadFfi } from './ffi.ts'
 const intermediatesMax = 3
 /** Java's limit for a message of the handshake. */
 const chainBytesMax = 32n * 1024n
-/** SSL_CTRL_SET_MAX_CERT_LIST in openssl/ssl.h. */
-const setMaxCertList = 51
+/** SSL_CTRL_GET_MAX_CERT_LIST, SSL_CTRL_SET_MAX_CERT_LIST and SSL_MAX_CERT_LIST_DEFAULT in openssl/ssl.h. */
+const [getMaxCertList, setMaxCertList, defaultChainBytes] = [50, 51, 100n * 1024n]
 
 const load = () =>
   loadFfi().dlopen(null, {
@@ -33,6 +33,10 @@ export function limitChains ({ context }: SecureContext): string | undefined {
     return "this build of Node.js does not export OpenSSL's functions"
   }
   const pointer = BigInt(`0x${address}`)
+  // Nothing is written unless the address has what a new context must have.
+  if (openSsl.functions.SSL_CTX_ctrl(pointer, getMaxCertList, 0n, 0n) !== defaultChainBytes) {
+    return 'this version of Node.js has an unknown kind of TLS context'
+  }
   openSsl.functions.SSL_CTX_set_verify_depth(pointer, intermediatesMax)
   openSsl.functions.SSL_CTX_ctrl(pointer, setMaxCertList, chainBytesMax, 0n)
   return undefined

@@ -85,13 +85,14 @@ export class ClientPorts {
       const { _sharedCreds: shared } = server as unknown as { _sharedCreds: tls.SecureContext }
       shared.context.setAllowPartialTrustChain()
       this.#parts.limitChains(shared)
+      server.on('keylog', readCertificateFirst)
     }
     this.#servers.set(listener, server)
     return server
   }
 
   #verify (socket: tls.TLSSocket, origin: Origin): Channel | string {
-    const certificate = socket.getPeerX509Certificate()
+    const certificate = certificates.get(socket) ?? socket.getPeerX509Certificate()
     if (certificate === undefined) return { isTls: true }
     const refuse = (code: string): unknown => socket.destroy(new Error(this.#refused(certificate, origin, code)))
     const code = socket.authorized
@@ -118,6 +119,18 @@ export class ClientPorts {
     )
     return `${cause}; ${remedies[code] ?? 'it must be current, and its chain must lead to a CA in ca.pem'}`
   }
+}
+
+const certificates = new WeakMap<tls.TLSSocket, X509Certificate | undefined>()
+
+/**
+ * Node.js 26.8 gives a client's intermediates only to the first reader, and is that reader itself (its issue 65579).
+ * `keylog` is the one event of a server that has the socket before every handshake ends.
+ */
+function readCertificateFirst (_line: Buffer, socket: tls.TLSSocket): void {
+  if (certificates.has(socket)) return
+  certificates.set(socket, undefined)
+  socket.prependOnceListener('secure', () => certificates.set(socket, socket.getPeerX509Certificate()))
 }
 
 /** Node links the certificates of a handshake in the order in which they were sent, whoever issued them. */
