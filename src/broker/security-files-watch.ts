@@ -167,7 +167,7 @@ export class SecurityFilesWatch {
     const notes = [...faults, ...warnings]
     for (const note of notes) if (!this.#notes.includes(note)) this.#warn(note)
     this.#notes = notes
-    this.files.update({ problems, tlsReview: { faults, warnings }, tlsLockouts: lockouts })
+    this.files.update({ tls: this.#tls?.contents, problems, tlsReview: { faults, warnings }, tlsLockouts: lockouts })
     row.set(metrics.incompleteChains, incompleteChains)
     row.set(metrics.securityFilesInvalid, problems.length)
     const [first] = this.files.current.tls?.certificates.toSorted((a, b) => a.expiresAtMs - b.expiresAtMs) ?? []

@@ -9,7 +9,7 @@ import type { CertificateSummary, TlsFiles, TlsLockouts } from '../security/secu
 import { advertisedAddresses } from './listener-ports.ts'
 import type { Files } from './read-security-files.ts'
 import { flawOf, type Identity, identityNames, lacksIntermediate, parseIdentity } from './tls-identity.ts'
-import { noCurrentAuthority, parseTrust, reviewTrust, type Trust } from './tls-trust.ts'
+import { expiringLists, noCurrentAuthority, parseTrust, reviewTrust, type Trust } from './tls-trust.ts'
 
 interface Served extends Identity {
   /** The issuers in the previous chain. */
@@ -80,7 +80,7 @@ export class TlsState {
       certificates: [
         ...this.#identities.values().flatMap(({ file, chain }) => summarize(file, chain)),
         ...summarize('ca.pem', authorities),
-        ...lists.filter(({ expiresAtMs, isMissing }) => expiresAtMs !== Infinity && isMissing !== true)
+        ...expiringLists(this.#trust, this.#clock.wallMs())
           .map(({ file, issuer, expiresAtMs }) => ({
             file,
             subject: `list of ${issuer.name}`,

@@ -8,9 +8,10 @@ import { hasSigned, idsOf, isSameIssuer, isSameName } from '../net/tls/x509-fiel
 import type { Revocations } from '../security/security-files.ts'
 import { fileIn, type Files } from './read-security-files.ts'
 
-interface List extends Revocations {
+const shortLifeMs = 120 * 86_400_000
+
+interface List extends Revocations, Pick<RevocationList, 'isDelta' | 'part' | 'issuedAtMs' | 'expiresAtMs'> {
   readonly file: string
-  readonly expiresAtMs: number
   /** The CA in `ca.pem` that signed it. A list without one applies too, since it can only refuse clients. */
   readonly signer: X509Certificate | undefined
   /** Whether it has vanished from the folder, and is kept so that a careless copy admits nobody. */
@@ -36,7 +37,7 @@ export async function parseTrust (files: Files, isNeeded: boolean, previous?: Tr
       const signer = authorities.find(ca => isSameName(idsOf(ca).subject, list.issuer) && list.isSignedBy(ca))
       const issuer = signer === undefined ? list.issuer : idsOf(signer).subject
       const serials = await list.serials().catch(() => Promise.reject(new Error(damaged)))
-      lists.push({ file, issuer, signer, serials, expiresAtMs: list.expiresAtMs })
+      lists.push({ ...list, file, issuer, signer, serials })
     }
   }
   for (const list of lists) checkSigner(list, lists, authorities)
@@ -60,13 +61,34 @@ function checkSigner (list: List, lists: readonly List[], authorities: readonly 
 const hasList = (ca: X509Certificate, lists: readonly List[]): boolean =>
   lists.some(({ signer }) => signer?.subject === ca.subject && signer.publicKey.equals(ca.publicKey))
 
+const coverTheSame = (a: List, b: List): boolean =>
+  isSameIssuer(a.issuer, b.issuer) && a.isDelta === b.isDelta && a.part === b.part
+
+/** A full list also replaces the delta lists that came before it. */
+const replaces = (next: List, list: List): boolean =>
+  coverTheSame(next, list) || (next.issuedAtMs > list.issuedAtMs && coverTheSame(next, { ...list, isDelta: false }))
+
+const isOutdated = (list: List, lists: readonly List[]): boolean =>
+  lists.some(other => replaces(other, list) && other.expiresAtMs > list.expiresAtMs)
+
+/**
+ * Returns the lists whose expiry is worth announcing. A short-lived one expires soon much of the time, so it
+ * counts only in the last twentieth of its life, when its successor is overdue.
+ */
+export const expiringLists = ({ lists }: Trust, nowMs: number): List[] =>
+  lists.filter(list => {
+    const lifeMs = list.expiresAtMs - list.issuedAtMs
+    return lifeMs !== Infinity && list.isMissing !== true && !isOutdated(list, lists) &&
+      (lifeMs > shortLifeMs || list.expiresAtMs - nowMs < lifeMs / 20)
+  })
+
 /** Returns the earlier lists without which a revoked certificate could log in again. */
 function missingLists (previous: Trust, authorities: readonly X509Certificate[], lists: readonly List[]): List[] {
   const isTrusted = (old: X509Certificate): boolean =>
     authorities.some(ca => ca.publicKey.equals(old.publicKey) || hasSigned(ca, old))
-  return previous.lists.filter(({ issuer, serials, signer }) =>
-    Object.keys(serials).length > 0 && !lists.some(list => isSameIssuer(list.issuer, issuer)) &&
-    (signer === undefined ? previous.authorities.every(isTrusted) : isTrusted(signer))
+  return previous.lists.filter(old =>
+    Object.keys(old.serials).length > 0 && !lists.some(list => replaces(list, old)) &&
+    (old.signer === undefined ? previous.authorities.every(isTrusted) : isTrusted(old.signer))
   ).map(list => ({ ...list, isMissing: true }))
 }
 
@@ -81,17 +103,18 @@ export function reviewTrust ({ lists, clients }: Trust, nowMs: number): { faults
   if (current.length === 0) {
     faults.push(noCurrentAuthority)
   }
-  for (const ca of current.filter(ca => ca.ca && !hasList(ca, lists))) {
+  const fullLists = lists.filter(({ isDelta }) => !isDelta)
+  for (const ca of current.filter(ca => ca.ca && !hasList(ca, fullLists))) {
     warnings.push(`ca.pem: ${subjectOf(ca)} has no revocation list in crl.pem, so all its certificates are accepted`)
   }
-  for (const { file, issuer, signer, expiresAtMs, isMissing = false } of lists) {
+  for (const one of lists) {
+    const { file, issuer, signer, expiresAtMs, isMissing = false } = one
     const list = `${file}: the revocation list of "${issuer.name}"`
-    const isReplaced = lists.some(other => isSameIssuer(other.issuer, issuer) && other.expiresAtMs > expiresAtMs)
     if (isMissing) {
       // Without a signer, the list may be a leftover of a CA that is gone.
       const notes = signer === undefined ? warnings : faults
       notes.push(`${list} has vanished, and applies only until a restart; put it back if its CA is still in use`)
-    } else if (expiresAtMs < nowMs && !isReplaced) {
+    } else if (expiresAtMs < nowMs && !isOutdated(one, lists)) {
       faults.push(`${list} has expired, so later revocations are unknown; get the current list from the CA`)
     } else if (signer === undefined) {
       warnings.push(`${list} applies, but its signature cannot be verified, because ca.pem lacks that CA`)

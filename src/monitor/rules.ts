@@ -270,7 +270,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
     CertificateExpires: {
       ...own,
       severity: 'warning',
-      condition: `A certificate or revocation list expires within ${span(certificate)}`,
+      condition: `A certificate, or a revocation list that is due for renewal, expires within ${span(certificate)}`,
       remedy: '"ringmq security status" names the file. Renew it; the broker needs no restart.',
       promql: `(ringmq_certificate_expiry_seconds > 0) - time() < ${certificate}`,
       check: sample => select(sample, 'certificateLeft', () => certificate - sample.get('certificateLeft')),

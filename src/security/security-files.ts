@@ -38,7 +38,7 @@ export interface TlsFiles extends KeyPair {
   /** The authorities that sign client certificates, one certificate for each element. */
   readonly ca: readonly string[]
   readonly crl: readonly Revocations[]
-  /** The contents of `cert`, `listeners`, `ca` and `crl` in this order, for status reports. */
+  /** The contents of `cert`, `listeners`, `ca` and the expiring lists in this order, for status reports. */
   readonly certificates: readonly CertificateSummary[]
 }
 

@@ -132,10 +132,49 @@ t.test('a revoked intermediate admits nobody, whether the broker or the client h
   const member = deep.issue('member', 'client')
   const { admits, connect, change } = await setUp(t, { 'ca.pem': root.cert })
   t.ok(await connect({ key: member.key, cert: member.cert + root.cert + sister.cert + deep.cert }), 'in any order')
+  t.ok(await connect({ ...member.tls, maxVersion: 'TLSv1.2' }))
   t.match(await change({ 'crl.pem': root.list([sister]) + ours.list([ben]) }), /"ours" applies, but its signature/)
   t.same(await admits(anna, ben, cousin, member), [true, false, false, false])
   t.match(await change({ 'ca.pem': deep.cert + root.cert + sister.cert }), /CN=sister is revoked/)
   for (const { cert, key } of [cousin, member]) t.notOk(await connect({ cert, key }))
+})
+
+t.test('a path that OpenSSL has not verified does not save a revoked CA', async t => {
+  const limited = root.issue('limited', 'issuing')
+  writeFileSync(join(limited.dir, 'sister.key'), sister.key)
+  const forbidden = limited.openssl(
+    'req -x509 -config openssl.cnf -extensions authority -key sister.key -subj /CN=sister -CA cert.pem -CAkey key.pem'
+  )
+  const { connect } = await setUp(t, { 'ca.pem': root.cert + sister.cert, 'crl.pem': root.list([sister]) })
+  t.equal(await connect({ key: cousin.key, cert: `${cousin.cert}${forbidden}${limited.cert}` }) === undefined, true)
+})
+
+t.test('a delta list adds to the full one, and does not stand in for it', async t => {
+  const { admits, change, clock } = await setUp(t, { 'ours+.crl': ours.list([anna], '-crldays 3 -crlexts delta') })
+  t.match(await change(), /^warning: .*CN=ours has no revocation list/)
+  t.equal(await change({ 'ours.crl': ours.list([ben]) }), '')
+  clock.advance(3 * dayMs)
+  t.match(await change(), /^fault: ours\+.crl: .* has expired/)
+  t.match(await change({ 'ours.crl': undefined }), /^fault: ours.crl: .* has vanished/m)
+  t.same(await admits(anna, ben), [false, false])
+})
+
+t.test('a weekly list counts as expiring only when its successor is overdue', async t => {
+  const { change, clock, metrics: row } = await setUp(t, { 'crl.pem': ours.list([], '-crldays 7') })
+  const daysLeft = async (changes?: Contents): Promise<number> => {
+    await change(changes)
+    return Math.round((row.at(metrics.certificateExpiry) * 1000 - clock.wallMs()) / dayMs)
+  }
+  t.equal(await daysLeft(), 399)
+  clock.advance(5.9 * dayMs)
+  t.equal(await daysLeft(), 0)
+  t.equal(await daysLeft({ 'next.crl': ours.list([], '-crldays 14') }), 393)
+})
+
+t.test("the SDK checks a broker's whole chain against the option crl", async t => {
+  const { connect } = await setUp(t)
+  const accepts = async (...crl: string[]) => await connect({ ca: root.cert + sister.cert, crl }) !== undefined
+  t.same([await accepts(root.list(), sister.list()), await accepts(root.list([sister]), sister.list())], [true, false])
 })
 
 t.test('lists may be DER, large, in several files, and signed in other ways', async t => {

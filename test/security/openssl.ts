@@ -13,6 +13,9 @@ distinguished_name=name
 basicConstraints=critical,CA:true
 keyUsage=critical,keyCertSign,cRLSign
 ${identifiers}
+[issuing]
+basicConstraints=critical,CA:true,pathlen:0
+${identifiers}
 [server]
 extendedKeyUsage=serverAuth
 subjectAltName=IP:127.0.0.1,DNS:localhost
@@ -26,10 +29,13 @@ default_md=default
 crl_extensions=list
 [list]
 authorityKeyIdentifier=keyid
+[delta]
+authorityKeyIdentifier=keyid
+2.5.29.27=critical,ASN1:INTEGER:1
 `
 
 interface Request {
-  readonly kind?: 'authority' | 'server' | 'client'
+  readonly kind?: 'authority' | 'issuing' | 'server' | 'client'
   readonly key?: keyof typeof keyFlags
   readonly days?: number
   /** Without it, the certificate is a root. */

@@ -88,8 +88,9 @@ function tlsOf (tls: SecurityOptions['tls']): TlsOptions | undefined {
   }
   if (typeof tls.pfx === 'string') throw invalidSecret('tls.pfx', "bytes, such as readFileSync('client.p12')")
   try {
-    // As in Java, every certificate in `ca` is a trust anchor, and not only a root.
-    const options = { allowPartialTrustChain: tls.ca !== undefined, ...tls, cert: ownFirst(tls) }
+    // As in Java, every certificate in `ca` is a trust anchor, and not only a root. With `crl`, the chain must
+    // still reach its root, or OpenSSL could not verify the list that covers the intermediate.
+    const options = { allowPartialTrustChain: tls.ca !== undefined && !tls.crl, ...tls, cert: ownFirst(tls) }
     // All connections share one context, so that the certificates are parsed once.
     return { ...tls, secureContext: tls.secureContext ?? nodeTls().createSecureContext(options) }
   } catch (cause) {

@@ -15,6 +15,8 @@ export class ClientTrust {
   readonly revoked: ReadonlySet<X509Certificate>
   /** The other certificates of `ca.pem`. */
   readonly anchors: readonly X509Certificate[]
+  /** The revoked ones, except those whose key has another certificate in `ca.pem`. */
+  readonly #barred: readonly X509Certificate[]
   readonly #lists: readonly Revocations[]
 
   constructor ({ ca, crl }: Pick<TlsFiles, 'ca' | 'crl'>) {
@@ -23,6 +25,7 @@ export class ClientTrust {
     for (const issuer of revoked) for (const below of all) if (hasSigned(issuer, below)) revoked.add(below)
     this.revoked = revoked
     this.anchors = all.filter(certificate => !revoked.has(certificate))
+    this.#barred = [...revoked].filter(({ publicKey }) => !this.anchors.some(ca => ca.publicKey.equals(publicKey)))
     this.#lists = crl
   }
 
@@ -34,9 +37,11 @@ export class ClientTrust {
     if (chain.length > chainLengthMax) return 'CERT_CHAIN_TOO_LONG'
     try {
       if (chain.some(certificate => isRevoked(certificate, this.#lists))) return 'CERT_REVOKED'
+      // Node does not tell which path OpenSSL has verified, and no other path has had its constraints checked.
+      if (expiryOf(chain, this.#barred) !== undefined) return 'CERT_REVOKED'
       const expiresAtMs = expiryOf(chain, this.anchors)
-      if (expiresAtMs !== undefined) return expiresAtMs > nowMs ? expiresAtMs : 'CERT_HAS_EXPIRED'
-      return expiryOf(chain, [...this.revoked]) === undefined ? 'CERT_UNTRUSTED' : 'CERT_REVOKED'
+      if (expiresAtMs === undefined) return 'CERT_UNTRUSTED'
+      return expiresAtMs > nowMs ? expiresAtMs : 'CERT_HAS_EXPIRED'
     } catch {
       return 'CERT_REJECTED' // the client may have added a malformed certificate, which OpenSSL had no use for
     }

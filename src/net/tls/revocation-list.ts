@@ -9,6 +9,7 @@ import {
   childrenOf,
   type Element,
   elementsIn,
+  extensionOf,
   hexOf,
   idsOf,
   isSameIssuer,
@@ -19,6 +20,7 @@ import {
 
 const entriesPerTurn = 5000
 const [utcTime, generalizedTime] = [0x17, 0x18]
+const [deltaOid, distributionPointOid] = ['551d1b', '551d1c']
 const pssOid = '2a864886f70d01010a'
 /** The OIDs of each hash function, and of RSA, ECDSA and DSA with it. EdDSA and ML-DSA name no hash function. */
 const hashes = {
@@ -31,6 +33,11 @@ const hashes = {
 
 export class RevocationList {
   readonly issuer: IssuerId
+  /** Whether it has only the changes since a full list. */
+  readonly isDelta: boolean
+  /** A CA may divide its certificates among several lists, which differ in this. */
+  readonly part: string | undefined
+  readonly issuedAtMs: number
   /** Infinity for a list that announces no successor. */
   readonly expiresAtMs: number
   readonly #signed: Buffer
@@ -43,7 +50,11 @@ export class RevocationList {
     const [signed, algorithm, signature] = childrenOf(childrenOf({ content: der })[0])
     const [, issuer, thisUpdate, ...rest] = childrenOf(signed).filter(({ tag }) => tag !== tags.integer)
     if (signature === undefined || timeOf(thisUpdate) === undefined) throw new Error('it is no revocation list')
-    this.issuer = issuerIdOf(issuer!, rest.find(({ tag }) => tag === tags.first))
+    const extensions = rest.find(({ tag }) => tag === tags.first)
+    this.issuer = issuerIdOf(issuer!, extensions)
+    this.isDelta = extensionOf(extensions, deltaOid) !== undefined
+    this.part = hexOf(extensionOf(extensions, distributionPointOid))
+    this.issuedAtMs = timeOf(thisUpdate)!
     this.expiresAtMs = timeOf(rest[0]) ?? Infinity
     this.#signed = signed!.whole
     this.#algorithm = childrenOf(algorithm)

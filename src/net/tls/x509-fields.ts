@@ -64,7 +64,7 @@ export const isSameIssuer = (a: IssuerId, b: IssuerId): boolean =>
 export const hasSigned = (issuer: X509Certificate, certificate: X509Certificate): boolean =>
   certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey)
 
-function extensionOf (wrapper: Element | undefined, oid: string): Element | undefined {
+export function extensionOf (wrapper: Element | undefined, oid: string): Element | undefined {
   const extensions = childrenOf(childrenOf(wrapper)[0]).map(childrenOf)
   return childrenOf(extensions.find(([id]) => hexOf(id) === oid)?.at(-1))[0]
 }
