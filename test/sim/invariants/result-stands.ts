@@ -57,7 +57,9 @@ export class ResultStands implements Invariant {
     if (state === RowState.done) {
       if (after !== undefined) return difference(id, { ...after, due }, row)
       const others = [...rows.values()].filter(other => other.state === RowState.done).length
-      const isEarly = due > dateMs() && others < this.#promises.resultsMax
+      // A result that was dated by a clock far ahead expires by the time that has really passed.
+      const hadItsTime = atMs - (this.#ended.get(id)?.atMs ?? atMs) > Number(optional.keepMs)
+      const isEarly = due > dateMs() && !hadItsTime && others < this.#promises.resultsMax
       return isEarly ? `removes the result of job ${id} ${due - dateMs()} ms early` : undefined
     }
     if (tube === '' || (after !== undefined && after.state !== RowState.done)) return undefined
