@@ -176,7 +176,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A certificate or revocation list expires within 14 days
+          summary: A certificate, or a revocation list that is due for renewal, expires within 14 days
           description: '"ringmq security status" names the file. Renew it; the broker needs no restart.'
       - alert: RingMQSecurityReloadFailed
         expr: ringmq_security_files_invalid > 0
