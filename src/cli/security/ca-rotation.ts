@@ -7,7 +7,8 @@
  *  brokers' issuer   old    old         new        new
  * ```
  * `next-ca.pem` holds the new CA meanwhile, and the rest of the clients' `ca.pem` is the old one. It is written first
- * and deleted last, so that a step can be repeated after a crash. Other CAs in the brokers' `ca.pem` stay.
+ * and deleted last, so that a step can be repeated after a crash. The brokers' `ca.pem` decides who can log in, so it
+ * gains only the lowest of the new CAs, and loses the old one with its intermediates. Other CAs in it stay.
  */
 import type { X509Certificate } from 'node:crypto'
 import { existsSync, readdirSync, rmSync } from 'node:fs'
@@ -47,8 +48,12 @@ export async function addCa (dir: string, foreign: Certificates | undefined): Pr
     replaceFiles([publicFile(nextCa, foreign.join(''))])
   }
   const next = readCertificates(nextCa)
-  const extended = (old: Certificates): string => [...without(old, next), ...next].join('')
-  const files = [publicFile(brokerCa, extended(ofBrokers)), ...clientTrustFiles(dir, extended(ofClients))]
+  const issuing = next.filter(ca => !next.some(below => !below.publicKey.equals(ca.publicKey) && hasSigned(ca, below)))
+  const extended = (old: Certificates, added: Certificates): string => [...without(old, added), ...added].join('')
+  const files = [
+    publicFile(brokerCa, extended(ofBrokers, issuing)),
+    ...clientTrustFiles(dir, extended(ofClients, next))
+  ]
   if (existsSync(nextCaKey) && existsSync(crl)) {
     const { signed, others } = listsIn(crl, next)
     files.push(publicFile(crl, others + await openAuthority(dir).revocationList([], signed)))
@@ -78,8 +83,10 @@ export async function swapCa (dir: string): Promise<X509Certificate> {
 export async function removeOldCa (dir: string): Promise<string[]> {
   const { caKey, brokerCa, brokerDir, nextCa, nextCaKey } = securityPaths(dir)
   if ((await outdatedIdentities(dir)).size > 0) throw outOfOrder("the brokers' certificate is from the old CA", 'swap')
-  const { old, next } = authoritiesIn(dir)
-  const kept = without(readCertificates(brokerCa), old)
+  const { old: named, next } = authoritiesIn(dir)
+  const ofBrokers = readCertificates(brokerCa)
+  const old = withIntermediates(named, without(ofBrokers, withIntermediates(next, without(ofBrokers, named))))
+  const kept = without(ofBrokers, old)
   // The list of an old intermediate still counts while its root is trusted, and the other way round.
   const unrelated = old.filter(ca => !leadsTo([ca, ...old], kept) && !kept.some(below => hasSigned(ca, below)))
   const lists = readdirSync(brokerDir).filter(isListName)
@@ -106,9 +113,19 @@ function authoritiesIn (dir: string): { old: Certificates, next: Certificates } 
   const { ca, brokerCa, nextCa } = securityPaths(dir)
   if (!existsSync(nextCa)) throw outOfOrder('no replacement of the CA has begun', 'add')
   const next = readCertificates(nextCa)
-  const lacking = [ca, brokerCa].find(path => without(next, readCertificates(path)).length > 0)
-  if (lacking !== undefined) throw outOfOrder(`${lacking} lacks the new CA`, 'add')
-  return { old: without(readCertificates(ca), next), next }
+  if (without(next, readCertificates(ca)).length > 0) throw outOfOrder(`${ca} lacks the new CA`, 'add')
+  const old = without(readCertificates(ca), next)
+  if (!without(readCertificates(brokerCa), old).some(own => leadsTo([own], next))) {
+    throw outOfOrder(`${brokerCa} lacks the new CA`, 'add')
+  }
+  return { old, next }
+}
+
+/** Returns `tops`, and then the candidates that descend from them. */
+function withIntermediates (tops: Certificates, candidates: Certificates): Certificates {
+  const found = [...tops]
+  for (const issuer of found) found.push(...without(candidates, found).filter(below => hasSigned(issuer, below)))
+  return found
 }
 
 /** Returns the certificates to replace by the prefix of their files. A listener's may be from a third CA, and stay. */

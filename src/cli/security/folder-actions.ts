@@ -3,6 +3,7 @@ import { X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expandHome } from '../../base/config/home-path.ts'
+import { subjectOf } from '../../net/tls/subject.ts'
 import { secretFingerprint } from '../../security/secret-fingerprint.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -135,12 +136,15 @@ export async function rotateCa (dir: string, step: RotationStep, flags: { readon
   } else {
     const deleted = await removeOldCa(expandHome(dir))
     printSteps(
-      'brokers will refuse certificates from the old CA',
+      'brokers will admit only certificates from the CAs listed below',
       trusted(),
       ...deleted.map(name => `delete ${name} on every broker`),
       `give every client ${ca}, so that it stops trusting the old CA; that ends the replacement`
     )
   }
+  if (step === 'swap') return
+  printLine(`these CAs and their intermediates can issue client certificates; to change that, edit ${brokerCa}:`)
+  for (const authority of readCertificates(brokerCa)) printLine(`  ${subjectOf(authority)}`)
 }
 
 export async function resetAdmin (dir: string): Promise<void> {

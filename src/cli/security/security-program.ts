@@ -71,7 +71,7 @@ export function addSecurityCommands (program: Command): void {
     'Each step says what brokers and clients need before the next one.'
   )
     .addArgument(new Argument('<step>', 'the next step').choices(['add', 'swap', 'remove']))
-    .option('--ca <file>', 'with add: the certificates of your own CA (default: a new CA is made)')
+    .option('--ca <file>', 'with add: your root, and the CA of client certificates (default: a new CA is made)')
     .action(async (dir: string, step: RotationStep, flags: object) => await (await load()).rotateCa(dir, step, flags))
   add(
     'reset-admin <dir>',

@@ -105,3 +105,24 @@ t.test("rotate-ca moves to a company's CA once the brokers' certificate is from 
   t.match(await run('rotate-ca', 'remove'), { code: 0, stdout: /delete crl.pem on every broker/ })
   t.same([read(paths.brokerCa), existsSync(paths.caKey)], [company.cert, false])
 })
+
+t.test("rotate-ca lets only the issuing CA's clients in, and removes the old root's intermediates", async t => {
+  const { dir, paths, run, company } = await setUp(t)
+  const moveTo = async (root: Issued, name: string): Promise<void> => {
+    const [people, server] = [root.issue(name, 'authority'), root.issue('servers', 'authority').issue('mq', 'server')]
+    const before = read(paths.brokerCa)
+    writeFileSync(join(dir, 'new.pem'), root.cert + people.cert)
+    t.match(await run('rotate-ca', 'add', '--ca', join(dir, 'new.pem')), { code: 0, stdout: `\n  CN=${name}\n` })
+    t.equal(read(paths.brokerCa), before + people.cert)
+    const list = people.list()
+    appendFileSync(paths.crl, list)
+    writeFileSync(paths.brokerCert, server.chain)
+    writeFileSync(paths.brokerKey, server.key)
+    for (const step of ['swap', 'remove']) t.match(await run('rotate-ca', step), { code: 0 })
+    t.same([paths.ca, paths.brokerCa, paths.crl].map(read), [root.cert + people.cert, people.cert, list])
+  }
+  await moveTo(company, 'first')
+  await moveTo(company, 'second')
+  writeFileSync(paths.ca, company.cert)
+  await moveTo(new Issued(dir, 'successor'), 'third')
+})
