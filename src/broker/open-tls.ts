@@ -12,6 +12,8 @@ type Accept = (handle: unknown, remote: string) => void
 export interface ClientTls {
   /** Returns a function that takes a listener's raw handles, and passes to `accept` what the listener allows. */
   before(listener: ListenerConfig, accept: Accept): Accept
+  /** Returns what the certificates of this thread's clients have revealed, for the security status. */
+  readonly warnings: () => string[]
   /** Closes the connections that have not been passed on yet. */
   close(): void
 }
@@ -32,6 +34,7 @@ export function openClientTls (parts: AcceptorParts & Omit<ClientPortParts, 'lim
       const port = ports.portOf(listener)
       return (handle, remote) => acceptor.accept(handle, remote, port, accept)
     },
+    warnings: () => ports.unlistedIssuers.warnings(),
     close: () => acceptor.close()
   }
 }

@@ -384,6 +384,7 @@ class Reactor {
     })
     gateway.attach(this.#kafka)
     gateway.monitor = this.#monitor
+    gateway.tlsWarnings = this.#tls?.warnings
     gateway.scheduleWarnings = secured && (() => firstWarnings(this.#partitions.scheduleWarnings(), 'schedules'))
     this.#jobs = undefined
     return gateway

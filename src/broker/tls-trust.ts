@@ -5,12 +5,12 @@ import { attempt, blocksIn, certificatesIn } from '../net/tls/key-files.ts'
 import { RevocationList } from '../net/tls/revocation-list.ts'
 import { subjectOf } from '../net/tls/subject.ts'
 import { hasSigned, idsOf, isSameIssuer, isSameName } from '../net/tls/x509-fields.ts'
-import type { Revocations } from '../security/security-files.ts'
+import type { Revocations, RevocationSummary } from '../security/security-files.ts'
 import { fileIn, type Files } from './read-security-files.ts'
 
 const shortLifeMs = 120 * 86_400_000
 
-interface List extends Revocations, Pick<RevocationList, 'isDelta' | 'part' | 'issuedAtMs' | 'expiresAtMs'> {
+interface List extends Revocations, Omit<RevocationList, keyof Revocations | 'isSignedBy'> {
   readonly file: string
   /** The CA in `ca.pem` that signed it. A list without one applies too, since it can only refuse clients. */
   readonly signer: X509Certificate | undefined
@@ -64,9 +64,16 @@ const hasList = (ca: X509Certificate, lists: readonly List[]): boolean =>
 const coverTheSame = (a: List, b: List): boolean =>
   isSameIssuer(a.issuer, b.issuer) && a.isDelta === b.isDelta && a.part === b.part
 
+const isOlder = (a: List, b: List): boolean =>
+  a.number === undefined || b.number === undefined || a.number === b.number
+    ? a.issuedAtMs < b.issuedAtMs
+    : a.number < b.number
+
 /** A full list also replaces the delta lists that came before it. */
 const replaces = (next: List, list: List): boolean =>
-  coverTheSame(next, list) || (next.issuedAtMs > list.issuedAtMs && coverTheSame(next, { ...list, isDelta: false }))
+  coverTheSame(next, list)
+    ? !isOlder(next, list)
+    : next.issuedAtMs > list.issuedAtMs && coverTheSame(next, { ...list, isDelta: false })
 
 const isOutdated = (list: List, lists: readonly List[]): boolean =>
   lists.some(other => replaces(other, list) && other.expiresAtMs > list.expiresAtMs)
@@ -81,6 +88,21 @@ export const expiringLists = ({ lists }: Trust, nowMs: number): List[] =>
     return lifeMs !== Infinity && list.isMissing !== true && !isOutdated(list, lists) &&
       (lifeMs > shortLifeMs || list.expiresAtMs - nowMs < lifeMs / 20)
   })
+
+/** Describes each CA's newest lists, so that brokers can be compared. */
+export function summarizeLists ({ lists }: Trust): RevocationSummary[] {
+  const newest = lists.filter(list => !lists.some(other => replaces(other, list) && !replaces(list, other)))
+  return Array.from(Map.groupBy(newest, ({ issuer }) => `${issuer.keyId} ${issuer.name}`).values(), own => {
+    const sizes = new Map(own.filter(list => list.entryBytes > 0).map(list => [list.digest, list.entryBytes]))
+    return {
+      issuer: own[0]!.issuer.name,
+      keyId: own[0]!.issuer.keyId ?? '',
+      issuedMs: Math.max(...own.map(({ issuedAtMs }) => issuedAtMs)),
+      entryBytes: sizes.values().reduce((sum, bytes) => sum + bytes, 0),
+      digests: [...sizes.keys()]
+    }
+  })
+}
 
 /** Returns the earlier lists without which a revoked certificate could log in again. */
 function missingLists (previous: Trust, authorities: readonly X509Certificate[], lists: readonly List[]): List[] {
@@ -110,7 +132,9 @@ export function reviewTrust ({ lists, clients }: Trust, nowMs: number): { faults
   for (const one of lists) {
     const { file, issuer, signer, expiresAtMs, isMissing = false } = one
     const list = `${file}: the revocation list of "${issuer.name}"`
-    if (isMissing) {
+    if (isMissing && lists.some(other => other.isMissing !== true && coverTheSame(other, one))) {
+      faults.push(`${list} was replaced by an older one, and applies only until a restart; put the newest list back`)
+    } else if (isMissing) {
       // Without a signer, the list may be a leftover of a CA that is gone.
       const notes = signer === undefined ? warnings : faults
       notes.push(`${list} has vanished, and applies only until a restart; put it back if its CA is still in use`)

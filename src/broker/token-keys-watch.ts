@@ -88,7 +88,10 @@ export class TokenKeysWatch {
     row.add(metrics.tokenKeyFailures)
     if (reason === this.#problem) return
     this.#problem = reason
-    const effect = files.current.jwks === undefined ? 'no token is accepted' : 'the previous keys stay in use'
+    // Saved keys are read once the broker holds its data folder, which may be later than this.
+    const effect = files.current.jwks === undefined
+      ? 'tokens depend on the keys that an earlier run has saved, if any'
+      : 'the previous keys stay in use'
     const remedy = 'check security.oauth.jwks_url and security.oauth.ca_file'
     logger.error({ reason }, `the token issuer's keys cannot be loaded, so ${effect}; ${remedy}`)
     this.#parts.onProblem(`the token issuer's keys cannot be loaded (${reason}); ${remedy}`)

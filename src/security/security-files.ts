@@ -31,6 +31,15 @@ export interface Revocations {
   readonly serials: Readonly<Partial<Record<string, string>>>
 }
 
+/** The newest lists of one CA, as the API `securityStatus` describes them. */
+export interface RevocationSummary {
+  readonly issuer: string
+  readonly keyId: string
+  readonly issuedMs: number
+  readonly entryBytes: number
+  readonly digests: readonly string[]
+}
+
 /** What listeners serve TLS with. */
 export interface TlsFiles extends KeyPair {
   /** The listeners that have a certificate of their own. */
@@ -38,6 +47,7 @@ export interface TlsFiles extends KeyPair {
   /** The authorities that sign client certificates, one certificate for each element. */
   readonly ca: readonly string[]
   readonly crl: readonly Revocations[]
+  readonly revocations?: readonly RevocationSummary[]
   /** The contents of `cert`, `listeners`, `ca` and the expiring lists in this order, for status reports. */
   readonly certificates: readonly CertificateSummary[]
 }

@@ -13,9 +13,11 @@ import { openClientTls } from '../../src/broker/open-tls.ts'
 import { SecurityFilesWatch } from '../../src/broker/security-files-watch.ts'
 import { dayMs } from '../../src/cli/security/authority.ts'
 import { securityOf, type TlsOptions } from '../../src/client/security/security-options.ts'
+import { RingMQ } from '../../src/index.ts'
 import { ffiProblem } from '../../src/linux/ffi.ts'
 import { openSocket } from '../../src/net/client-socket.ts'
 import { Listener } from '../../src/net/listener.ts'
+import { blocksIn } from '../../src/net/tls/key-files.ts'
 import { tlsParts } from '../net/tls/parts.ts'
 import { securityFolder } from '../security/kit.ts'
 import { Issued } from '../security/openssl.ts'
@@ -33,6 +35,8 @@ const [anna, ben, cousin] = [
   sister.issue('cousin', 'client')
 ]
 const server = sister.issue('broker', 'server')
+/** The flags for a list that is older than all others. */
+const backdated = '-crldays 100 -crl_lastupdate 20200101000000Z'
 
 type Contents = Record<string, string | Buffer | undefined>
 
@@ -89,6 +93,10 @@ async function setUp (t: Test, contents: Contents = {}) {
     ...parts,
     clock,
     audited,
+    folder,
+    front,
+    ports,
+    revocations: () => watch.files.current.tls!.revocations!,
     connect,
     admits: async (...clients: Issued[]) =>
       await Promise.all(clients.map(async c => await connect(c.tls) !== undefined)),
@@ -152,7 +160,7 @@ t.test('a path that OpenSSL has not verified does not save a revoked CA', async 
 t.test('a delta list adds to the full one, and does not stand in for it', async t => {
   const { admits, change, clock } = await setUp(t, { 'ours+.crl': ours.list([anna], '-crldays 3 -crlexts delta') })
   t.match(await change(), /^warning: .*CN=ours has no revocation list/)
-  t.equal(await change({ 'ours.crl': ours.list([ben]) }), '')
+  t.equal(await change({ 'ours.crl': ours.list([ben], backdated) }), '')
   clock.advance(3 * dayMs)
   t.match(await change(), /^fault: ours\+.crl: .* has expired/)
   t.match(await change({ 'ours.crl': undefined }), /^fault: ours.crl: .* has vanished/m)
@@ -290,8 +298,58 @@ t.test('a renewed certificate without its intermediate gets a warning and an ale
   await change()
   t.equal(lines.filter(line => line.includes('lacks its issuer')).length, 1)
   t.equal(row.at(metrics.incompleteChains), 1)
+  t.equal(await served(), renewed.serial, 'the previous chain completes it')
+  await change({ 'cert.pem': server.cert, 'key.pem': server.key })
+  t.same([await served(), row.at(metrics.incompleteChains)], [server.serial, 1], 'and the next one too')
   await change({ 'ca.pem': ours.cert + sister.cert })
-  t.same([await served(), row.at(metrics.incompleteChains)], [renewed.serial, 0], 'ca.pem completes the chain')
+  t.same([await served(), row.at(metrics.incompleteChains)], [server.serial, 0], 'ca.pem completes the chain')
+})
+
+t.test("the SDK's error names a missing intermediate as a possible cause", async t => {
+  const { ports } = await setUp(t, { 'cert.pem': server.cert })
+  await using client = new RingMQ({ brokers: `127.0.0.1:${ports.get('default')}`, tls: { ca: root.cert } })
+  await t.rejects(client.admin().listTopics(), /add the missing intermediate/)
+})
+
+t.test('a renewal that clients would reject does not replace a working certificate', async t => {
+  const { change, served } = await setUp(t)
+  const [astray, bare] = [sister.issue('astray', 'elsewhere'), root.issue('next', 'authority').issue('bare', 'server')]
+  t.match(await change({ 'cert.pem': astray.chain, 'key.pem': astray.key }), /^invalid: cert.pem does not cover/)
+  t.match(await change({ 'cert.pem': bare.cert, 'key.pem': bare.key }), /^invalid: .* lacks its issuer "next"/)
+  t.match(await change({ 'default.keystore.p12': astray.keystore('') }), /^invalid: default.keystore.p12 does not/m)
+  t.equal(await served(), server.serial)
+  await change({ 'cert.pem': bare.chain })
+  t.equal(await served(), bare.serial)
+})
+
+t.test('a list with an earlier date or a lower number takes no revocation back', async t => {
+  const newest = ours.list([ben])
+  const { admits, change, connect, folder, revocations } = await setUp(t, { 'crl.pem': newest })
+  const before = revocations()
+  const older = ours.list([], backdated)
+  t.match(await change({ 'crl.pem': older }), /^fault: crl.pem: .*"ours" was replaced by an older one/)
+  t.same([await admits(anna, ben), revocations()], [[true, false], before])
+  t.equal(await change({ 'crl.pem': newest, 'old.crl': older }), '')
+
+  const leaked = await folder.clientCertificate('leaked')
+  const first = blocksIn({ name: 'list', bytes: Buffer.from(await folder.authority.revocationList([])) }, 'X509 CRL')
+  await change({
+    'ca.pem': ours.cert + folder.ca,
+    'own.crl': await folder.authority.revocationList([leaked.cert], first)
+  })
+  t.match(await change({ 'own.crl': await folder.authority.revocationList([]) }), /^fault: own.crl: .* an older one/)
+  t.notOk(await connect(leaked))
+})
+
+t.test('an intermediate that only clients know is reported while it lacks a list', async t => {
+  const { admits, change, front, lines } = await setUp(t, { 'ca.pem': root.cert })
+  t.same([await admits(cousin), front.warnings()], [[true], []], 'no lists are in use')
+  await change({ 'crl.pem': ours.list() })
+  await admits(anna, cousin, cousin)
+  t.match(front.warnings(), { length: 1, 0: /"sister", which has no revocation list/ })
+  t.equal(lines.filter(line => line.includes('has logged in through')).length, 1)
+  await change({ 'sister.crl': sister.list() })
+  t.same(front.warnings(), [])
 })
 
 t.test('OpenSSL follows a chain through at most three intermediates', { skip: ffiProblem() ?? false }, async t => {

@@ -174,7 +174,8 @@ t.test('a certificate that clients may reject, and secrets that everybody can re
     return news()
   }
   t.same(await replace(folder, 'mq.test'), [])
-  t.match(await replace(await securityFolder(t), 'other.test'), [/another issuer/, /does not cover/])
+  t.match(await replace(folder, 'other.test'), [/does not cover.* keeps using the previous/])
+  t.match(await replace(await securityFolder(t), 'mq.test'), [/another issuer/])
   for (const name of ['key.pem', 'admin.scram', 'cert.pem']) chmodSync(join(dir, name), 0o644)
   await watch.reload()
   await watch.reload()

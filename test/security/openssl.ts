@@ -20,6 +20,9 @@ ${identifiers}
 extendedKeyUsage=serverAuth
 subjectAltName=IP:127.0.0.1,DNS:localhost
 ${identifiers}
+[elsewhere]
+subjectAltName=DNS:other.test
+${identifiers}
 [client]
 extendedKeyUsage=clientAuth
 ${identifiers}
@@ -35,7 +38,7 @@ authorityKeyIdentifier=keyid
 `
 
 interface Request {
-  readonly kind?: 'authority' | 'issuing' | 'server' | 'client'
+  readonly kind?: 'authority' | 'issuing' | 'server' | 'elsewhere' | 'client'
   readonly key?: keyof typeof keyFlags
   readonly days?: number
   /** Without it, the certificate is a root. */

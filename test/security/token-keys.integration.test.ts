@@ -14,12 +14,13 @@ async function open (t: Test, settings: object = {}) {
   const issuer = await TokenIssuer.start(t, folder)
   const state = { nowMs: 0, unknownKeys: 0 }
   const [files, row] = [new SecurityFiles(), new MetricRow(createMetrics(1), 0)]
+  const errors: string[] = []
   const watch = new TokenKeysWatch(
     { ...issuer.brokerOptions(), ...settings },
     {
       files,
       unknownKeys: () => state.unknownKeys,
-      logger: silentLogger,
+      logger: { ...silentLogger, error: (_, text) => errors.push(text) },
       metrics: row,
       signal: new AbortController().signal,
       clock: { wallMs: () => state.nowMs, monotonicMs: () => state.nowMs }
@@ -31,7 +32,7 @@ async function open (t: Test, settings: object = {}) {
     await watch.loadIfDue()
     return issuer.requests
   }
-  return { issuer, state, files, after, failures: () => row.at(metrics.tokenKeyFailures) }
+  return { issuer, state, files, after, errors, failures: () => row.at(metrics.tokenKeyFailures) }
 }
 
 t.test('keys are loaded at once, every hour, and for unknown keys every 30 s', async t => {
@@ -79,4 +80,11 @@ t.test('keys from a server that is not trusted are not used', async t => {
     const { files, after, failures } = await open(t, { oauthCaFile })
     t.same([await after(0), files.current, failures()], [0, {}, 1])
   }
+})
+
+t.test('a failed first request does not claim that saved keys are useless', async t => {
+  const { issuer, after, errors } = await open(t)
+  issuer.respond = response => response.writeHead(503).end()
+  await after(0)
+  t.match(errors, [/tokens depend on the keys that an earlier run has saved/])
 })

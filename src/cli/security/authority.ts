@@ -6,6 +6,8 @@ import 'reflect-metadata'
 import { createPrivateKey, KeyObject, randomBytes, subtle, type webcrypto, X509Certificate } from 'node:crypto'
 import * as x509 from '@peculiar/x509'
 import { systemClock } from '../../base/clock.ts'
+import { RevocationList } from '../../net/tls/revocation-list.ts'
+import { tags } from '../../net/tls/x509-fields.ts'
 import { canonicalIp } from '../ip-address.ts'
 
 /** A certificate and its private key (PKCS #8), both as PEM text. */
@@ -118,7 +120,10 @@ export class Authority {
       nextUpdate: this.#certificate.notAfter,
       signingAlgorithm: algorithm,
       signingKey: this.#signingKey,
-      extensions: [await x509.AuthorityKeyIdentifierExtension.create(this.#certificate.publicKey)],
+      extensions: [
+        await x509.AuthorityKeyIdentifierExtension.create(this.#certificate.publicKey),
+        numberAfter(previous)
+      ],
       entries: Array.from(dates, ([serialNumber, revocationDate]) => ({
         serialNumber,
         revocationDate,
@@ -129,6 +134,14 @@ export class Authority {
     // The package's own label is "CRL", which OpenSSL does not read.
     return `${x509.PemConverter.encode(list.rawData, 'X509 CRL')}\n`
   }
+}
+
+/** Returns the extension with the next list's number, which orders lists even if their dates do not. */
+function numberAfter (lists: readonly Uint8Array[]): x509.Extension {
+  const last = lists.map(der => new RevocationList(Buffer.from(der)).number ?? 0n).reduce((a, b) => a > b ? a : b, 0n)
+  const hex = (last + 1n).toString(16).replace(/^[89a-f]/, '0$&') // the first bit is the sign
+  const bytes = Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex')
+  return new x509.Extension('2.5.29.20', false, Uint8Array.of(tags.integer, bytes.length, ...bytes))
 }
 
 const newKeys = async (): Promise<webcrypto.CryptoKeyPair> =>

@@ -1,4 +1,5 @@
 /** Implements `whoami` and `security status`, which show how the brokers see their clients. */
+import { formatAddress } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
 import { ClusterAdmin } from '../../client/admin/cluster-admin.ts'
 import { Cluster } from '../../client/cluster/cluster.ts'
@@ -39,7 +40,8 @@ export async function showStatus ({ cluster, config, credentials }: Session, { j
           ? { ...status, name, fenced }
           : { nodeId, name, failure: 'another broker responded' }
       } catch (error) {
-        return { nodeId, name, failure: fenced ? 'it is down' : describeFailure(error, placeOf(config)).text }
+        const place = { ...placeOf(config), brokers: [formatAddress({ host, port })], isCluster: true }
+        return { nodeId, name, failure: fenced ? 'it is down' : describeFailure(error, place).text }
       } finally {
         direct?.close()
       }

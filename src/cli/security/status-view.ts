@@ -47,11 +47,39 @@ export function faultsOf (brokers: readonly BrokerSecurity[]): string[] {
         `broker ${name} admits nobody by ${kind} at listener ${listener}: ${fault}`
       )
     ),
+    ...missedLists(responded.filter(({ logins }) => logins.some(({ kind }) => kind === 'certificate'))),
     ...secretMismatch(responded.filter(({ secrets }) => secrets.length > 0)),
     ...responded.filter(({ fenced }) => fenced === true)
       .map(({ name }) => `broker ${name} runs, but the cluster counts it as down; its log has the cause`)
   ]
 }
+
+function missedLists (brokers: readonly Responded[]): string[] {
+  return brokers.flatMap(broker => {
+    const holders = new Map(brokers.flatMap(other => issuersMissed(broker, other).map(issuer => [issuer, other.name])))
+    return Array.from(
+      holders,
+      ([issuer, holder]) =>
+        `broker ${broker.name} lacks the newest revocation list of "${issuer}", so it may admit revoked clients; ` +
+        `copy the list from broker ${holder}`
+    )
+  })
+}
+
+/** Returns the CAs of which `other` knows revocations that `broker` needs. */
+function issuersMissed (broker: Responded, other: Responded): string[] {
+  const trusted = authoritiesOf(broker)
+  return other.revocations.filter(({ issuer, keyId, issuedMs, entryBytes, digests }) => {
+    const own = broker.revocations.find(list => list.issuer === issuer && list.keyId === keyId)
+    if (digests.every(digest => own?.digests.includes(digest))) return false
+    // While a CA is being replaced, a broker that does not trust it needs no list of it.
+    if (own === undefined) return authoritiesOf(other).isSubsetOf(trusted)
+    return (issuedMs - own.issuedMs || entryBytes - own.entryBytes) >= 0
+  }).map(({ issuer }) => issuer)
+}
+
+const authoritiesOf = ({ certificates }: Responded): Set<string> =>
+  new Set(certificates.filter(({ file }) => file === 'ca.pem').map(({ subject, serial }) => `${serial} ${subject}`))
 
 /** Each broker dials with its first secret, so every other broker must accept that one. */
 function secretMismatch (brokers: readonly Responded[]): string[] {

@@ -12,13 +12,17 @@ export interface Diagnosis {
   readonly isFinal: boolean
 }
 
+const trustRemedy = "set tls.ca to the certificate of the cluster's CA"
+/** A client cannot tell an unknown root from a missing intermediate. */
+const chainRemedy = `${trustRemedy}, or if it is that already, add the missing intermediate to the broker's certificate`
 const remedies: Readonly<Record<string, string>> = {
   ERR_TLS_CERT_ALTNAME_INVALID: 'connect by a name that the certificate lists, or add this one to the certificate',
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: chainRemedy,
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: chainRemedy,
   CERT_HAS_EXPIRED: "renew it, or correct this machine's clock",
   CERT_NOT_YET_VALID: "check this machine's clock",
   CERT_REVOKED: 'the broker needs a new one'
 }
-const trustRemedy = "set tls.ca to the certificate of the cluster's CA"
 
 /** Returns the reason for which one side ended the TLS handshake, or undefined for a failure of the network. */
 export function tlsProblem (socket: Socket, code: string, cause: unknown): Diagnosis | undefined {

@@ -151,6 +151,8 @@ export class Gateway implements Actor {
   monitor: { respond(query: MonitorQuery): Promise<object> } | undefined
   /** Lists the schedules of this thread that have no owner or are suspended. Undefined if security is off. */
   scheduleWarnings: (() => string[]) | undefined
+  /** Lists what the certificates of this thread's clients have revealed. */
+  tlsWarnings: (() => string[]) | undefined
   /** The coordinators of consumer groups. */
   readonly coordinators: Coordinators
   readonly transactions = new CoordinatorTopic(this.metadata, transactionsTopic)
@@ -294,8 +296,8 @@ export class Gateway implements Actor {
 
   #reportSecurity ({ replyTo, correlation }: ReportSecurity): void {
     const report = { appliedOffset: this.security?.appliedOffset ?? -1, ...this.audit.findings() }
-    const scheduleWarnings = this.scheduleWarnings?.() ?? []
-    this.#out.tell<SecurityReported>(replyTo, { kind: 'security-reported', correlation, ...report, scheduleWarnings })
+    const warnings = [...this.tlsWarnings?.() ?? [], ...this.scheduleWarnings?.() ?? []]
+    this.#out.tell<SecurityReported>(replyTo, { kind: 'security-reported', correlation, ...report, warnings })
   }
 
   #respondAboutClients (request: ClientsRequest): void {

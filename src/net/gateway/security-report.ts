@@ -11,5 +11,5 @@ export interface SecurityReported extends Reply, Findings {
   readonly kind: 'security-reported'
   /** The end of the metadata log that the thread's users and ACLs reflect, or -1. */
   readonly appliedOffset: number
-  readonly scheduleWarnings: readonly string[]
+  readonly warnings: readonly string[]
 }

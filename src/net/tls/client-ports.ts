@@ -12,6 +12,7 @@ import { CertifiedSockets } from './certified-sockets.ts'
 import { chainLengthMax, ClientTrust } from './client-trust.ts'
 import { serverOptions } from './server-options.ts'
 import { namesOf, subjectOf } from './subject.ts'
+import { UnlistedIssuers } from './unlisted-issuers.ts'
 
 /** A stranger chooses the names in its certificate. */
 const auditedLengthMax = 256
@@ -30,7 +31,7 @@ const remedies: Partial<Record<string, string>> = {
 
 type Origin = Omit<AuditedClient, 'principal'>
 
-export interface ClientPortParts extends Pick<AcceptorParts, 'scheduler' | 'metrics'> {
+export interface ClientPortParts extends Pick<AcceptorParts, 'scheduler' | 'metrics' | 'logger'> {
   readonly files: SecurityFiles
   readonly audit: Pick<Audit, 'login'>
   /** Bounds the chains that OpenSSL verifies with this context. */
@@ -38,6 +39,7 @@ export interface ClientPortParts extends Pick<AcceptorParts, 'scheduler' | 'metr
 }
 
 export class ClientPorts {
+  readonly unlistedIssuers: UnlistedIssuers
   readonly #parts: ClientPortParts
   /** The servers for the current files, by the name of their listener. */
   readonly #servers = new Map<string, tls.Server>()
@@ -45,8 +47,10 @@ export class ClientPorts {
   #trust: ClientTrust | undefined
 
   constructor (parts: ClientPortParts) {
-    const { files, scheduler } = this.#parts = parts
-    this.#certified = new CertifiedSockets(scheduler, () => (this.#trust ??= new ClientTrust(files.current.tls!)))
+    const { files, scheduler, logger } = this.#parts = parts
+    const trust = (): ClientTrust => (this.#trust ??= new ClientTrust(files.current.tls!))
+    this.#certified = new CertifiedSockets(scheduler, trust)
+    this.unlistedIssuers = new UnlistedIssuers(trust, scheduler.clock, logger)
     files.onChange(({ tls: current }, { tls: previous }) => {
       if (current === previous) return
       this.#servers.clear()
@@ -95,14 +99,14 @@ export class ClientPorts {
     const certificate = certificates.get(socket) ?? socket.getPeerX509Certificate()
     if (certificate === undefined) return { isTls: true }
     const refuse = (code: string): unknown => socket.destroy(new Error(this.#refused(certificate, origin, code)))
-    const code = socket.authorized
-      ? this.#certified.add({ socket, chain: sentWith(certificate), refuse })
-      : String(socket.authorizationError)
+    const chain = sentWith(certificate)
+    const code = socket.authorized ? this.#certified.add({ socket, chain, refuse }) : String(socket.authorizationError)
     if (code !== undefined) {
       this.#parts.metrics.add(metrics.logins, 1, loginOutcomes.indexOf('rejected'))
       return this.#refused(certificate, origin, code)
     }
     try {
+      this.unlistedIssuers.admitted(chain)
       return { isTls: true, peerCertificate: namesOf(certificate) }
     } catch {
       return this.#refused(certificate, origin, 'CERT_REJECTED') // OpenSSL also accepts a subject that is not DER

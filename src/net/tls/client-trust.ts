@@ -5,7 +5,7 @@
 import { X509Certificate } from 'node:crypto'
 import type { Revocations, TlsFiles } from '../../security/security-files.ts'
 import { isRevoked } from './revocation-list.ts'
-import { hasSigned } from './x509-fields.ts'
+import { hasSigned, idsOf, isSameIssuer } from './x509-fields.ts'
 
 /** The number of certificates that a client may send. Java has the same limit. */
 export const chainLengthMax = 10
@@ -45,6 +45,15 @@ export class ClientTrust {
     } catch {
       return 'CERT_REJECTED' // the client may have added a malformed certificate, which OpenSSL had no use for
     }
+  }
+
+  /** Returns the name of a valid certificate's issuer, if lists are in use and neither they nor `ca.pem` have it. */
+  unlistedIssuerOf (certificate: X509Certificate): string | undefined {
+    if (this.#lists.length === 0) return undefined
+    const { issuer } = idsOf(certificate)
+    const isKnown = this.#lists.some(list => isSameIssuer(list.issuer, issuer)) ||
+      this.anchors.some(ca => certificate.checkIssued(ca) || ca.raw.equals(certificate.raw))
+    return isKnown ? undefined : issuer.name
   }
 }
 

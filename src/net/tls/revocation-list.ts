@@ -2,7 +2,7 @@
  * Reads revocation lists (RFC 5280, section 5.1). OpenSSL cannot check them for the broker, because it demands a list
  * from every CA of a chain. A list can have hundreds of thousands of entries, so no tree of objects is built for them.
  */
-import { constants, verify, type X509Certificate } from 'node:crypto'
+import { constants, hash, verify, type X509Certificate } from 'node:crypto'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import type { Revocations } from '../../security/security-files.ts'
 import {
@@ -20,7 +20,7 @@ import {
 
 const entriesPerTurn = 5000
 const [utcTime, generalizedTime] = [0x17, 0x18]
-const [deltaOid, distributionPointOid] = ['551d1b', '551d1c']
+const [numberOid, deltaOid, distributionPointOid] = ['551d14', '551d1b', '551d1c']
 const pssOid = '2a864886f70d01010a'
 /** The OIDs of each hash function, and of RSA, ECDSA and DSA with it. EdDSA and ML-DSA name no hash function. */
 const hashes = {
@@ -37,6 +37,11 @@ export class RevocationList {
   readonly isDelta: boolean
   /** A CA may divide its certificates among several lists, which differ in this. */
   readonly part: string | undefined
+  /** Rises with each list, if the CA numbers them. */
+  readonly number: bigint | undefined
+  /** Lists with the same entries have the same digest. */
+  readonly digest: string
+  readonly entryBytes: number
   readonly issuedAtMs: number
   /** Infinity for a list that announces no successor. */
   readonly expiresAtMs: number
@@ -54,21 +59,25 @@ export class RevocationList {
     this.issuer = issuerIdOf(issuer!, extensions)
     this.isDelta = extensionOf(extensions, deltaOid) !== undefined
     this.part = hexOf(extensionOf(extensions, distributionPointOid))
+    const number = hexOf(extensionOf(extensions, numberOid))
+    this.number = number === undefined ? undefined : BigInt(`0x${number}`)
     this.issuedAtMs = timeOf(thisUpdate)!
     this.expiresAtMs = timeOf(rest[0]) ?? Infinity
     this.#signed = signed!.whole
     this.#algorithm = childrenOf(algorithm)
     this.#signature = signature.content.subarray(1)
     this.#entries = rest.find(({ tag }) => tag === tags.sequence)?.content ?? Buffer.alloc(0)
+    this.digest = hash('sha256', this.#entries).slice(0, 16)
+    this.entryBytes = this.#entries.length
   }
 
   isSignedBy ({ publicKey: key }: X509Certificate): boolean {
     const [oid, parameters] = this.#algorithm
     try {
       if (hexOf(oid) !== pssOid) return verify(hashOf(oid), this.#signed, key, this.#signature)
-      const [hash] = childrenOf(childrenOf(childrenOf(parameters).find(({ tag }) => tag === tags.first))[0])
+      const [hashOid] = childrenOf(childrenOf(childrenOf(parameters).find(({ tag }) => tag === tags.first))[0])
       const padding = constants.RSA_PKCS1_PSS_PADDING
-      return verify(hashOf(hash) ?? 'sha1', this.#signed, { key, padding }, this.#signature)
+      return verify(hashOf(hashOid) ?? 'sha1', this.#signed, { key, padding }, this.#signature)
     } catch {
       return false // the algorithm is for another type of key
     }

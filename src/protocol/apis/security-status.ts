@@ -59,6 +59,17 @@ export const securityStatus = defineApi({
       kind: string(),
       /** Why nobody can log in this way; empty if its preconditions hold. */
       fault: string()
-    }).or([]).tagged(2)
+    }).or([]).tagged(2),
+    /** The newest revocation lists of each CA, by which a client finds a broker that has missed one. */
+    revocations: array({
+      issuer: string(),
+      /** Hexadecimal, or empty if the CA has none. */
+      keyId: string(),
+      issuedMs: int64(),
+      /** The size of the entries, which orders lists of the same second. */
+      entryBytes: int64(),
+      /** A hash of the entries of each list that has any. */
+      digests: array(string())
+    }).or([]).tagged(3)
   }
 })

@@ -14,6 +14,7 @@ const broker = {
   faults: [],
   warnings: [],
   logins: [],
+  revocations: [],
   secrets: [],
   findings: [],
   omitted: 0,
@@ -55,4 +56,22 @@ t.test('invalid files, and a secret that another broker rejects, are faults', as
   const broken = text({ ...broker, problems: ['key.pem is wrong'] })
   t.match(broken, /broker b1 keeps using its previous files.*key.pem is wrong/)
   t.notMatch(broken, /seen nothing/)
+})
+
+t.test('a broker that lacks revocations which another knows is a fault', async t => {
+  const list = { issuer: 'Client CA', keyId: 'ab', issuedMs: 2000, entryBytes: 80, digests: ['two'] }
+  const current = {
+    ...broker,
+    certificates: [{ file: 'ca.pem', subject: 'CN=Client CA', serial: '01', expiresMs: nowMs }],
+    logins: [{ listener: 'default', kind: 'certificate', fault: '' }],
+    revocations: [list]
+  }
+  const faults = (other: Partial<typeof current>): string[] => faultsOf([current, { ...current, name: 'b2', ...other }])
+  const stale = { ...list, digests: ['one'] }
+  for (const revocations of [[], [{ ...stale, issuedMs: 1000 }], [{ ...stale, entryBytes: 40 }]]) {
+    t.match(faults({ revocations }), { length: 1, 0: /^broker b2 lacks .* of "Client CA".* from broker b1$/ })
+  }
+  t.same(faults({ revocations: [{ ...list, issuedMs: 1000 }] }), [], 'the entries are the same')
+  t.same(faults({ revocations: [], certificates: [] }), [], 'it does not trust the CA')
+  t.same(faults({ revocations: [], logins: [] }), [], 'it admits no certificates')
 })

@@ -119,9 +119,14 @@ export function handleSecurityStatus (exchange: Exchange, _request: unknown, con
       featureLevel: context.metadata.cluster.featureLevel,
       appliedOffset: Math.min(...reports.map(({ appliedOffset }) => appliedOffset)),
       certificates: tls?.certificates.map(({ expiresAtMs, ...names }) => ({ ...names, expiresMs: expiresAtMs })),
+      revocations: tls?.revocations,
       problems,
       secrets: clusterSecrets?.map(secretFingerprint),
-      warnings: [...warnings, ...reports.flatMap(report => report.scheduleWarnings), ...claimWarnings(context.gateway)],
+      warnings: [
+        ...warnings,
+        ...new Set(reports.flatMap(report => report.warnings)),
+        ...claimWarnings(context.gateway)
+      ],
       ...sumFindings(reports, findingsMax),
       logins,
       faults,
