@@ -17,6 +17,7 @@ import { addMessageCommands } from './messages/message-program.ts'
 import { addOrderedCommands } from './ordered/ordered-program.ts'
 import { addProfileCommands } from './profiles/profile-program.ts'
 import { addQuotaCommands } from './quota/quota-program.ts'
+import { noteRepeatedFlags } from './repeated-flags.ts'
 import { addScheduleCommands } from './schedule/schedule-program.ts'
 import { addSecurityCommands } from './security/security-program.ts'
 import { addTopCommand } from './top/top-program.ts'
@@ -49,5 +50,9 @@ export function buildProgram (): Command {
   addBenchCommands(program)
   addLogCommands(program)
   addCompletionCommand(program)
+  for (const command of program.commands) {
+    // A broker's flags are settings, which wrappers override on purpose.
+    if (!['broker', 'config'].includes(command.name())) noteRepeatedFlags(command)
+  }
   return program
 }

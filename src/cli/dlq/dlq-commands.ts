@@ -38,8 +38,8 @@ export async function listDeadLetters (session: Session, flags: DlqFlags): Promi
     counts.push({ topic, group, deadLetters, count, lastFailure: count === 0 ? null : new Date(lastMs) })
   }
   if (json === true) printJson(counts)
-  else if (counts.length === 0) printLine('no group has a topic for dead letters yet')
-  else console.log(countsAsText(counts, systemClock.wallMs()))
+  else if (counts.length > 0) console.log(countsAsText(counts, systemClock.wallMs()))
+  else printLine(`no group has a topic for dead letters${selectionText(flags)}${rightsText(session) || ' yet'}`)
 }
 
 async function listLetters (
@@ -114,17 +114,24 @@ async function find ({ cluster }: Session, { topic, group }: DlqFlags): Promise<
   )
 }
 
+const selectionText = ({ topic, group }: DlqFlags): string =>
+  (topic === undefined ? '' : ` of ${topic}`) + (group === undefined ? '' : ` for group ${group}`)
+
+/** Brokers hide the topics on which a client has no rights. */
+const rightsText = ({ cluster }: Session): string => cluster.isSecured ? ' that this client may see' : ''
+
 /**
  * Returns the single match.
  * @throws CliError  the flags do not select exactly one topic and group
  */
-function one ({ config }: Session, { topic, group }: DlqFlags, found: readonly RetryNames[]): RetryNames {
+function one (session: Session, { topic, group }: DlqFlags, found: readonly RetryNames[]): RetryNames {
   if (topic === undefined && group === undefined) throw new CliError('no topic named; use --topic NAME', exitCode.usage)
   if (found.length === 1) return found[0]!
-  const wanted = [topic === undefined ? '' : ` of ${topic}`, group === undefined ? '' : ` for group ${group}`].join('')
+  const wanted = selectionText({ topic, group })
   if (found.length === 0) {
+    const command = commandLine('dlq list', session.config)
     throw new CliError(
-      `there are no dead letters${wanted}; list them with: ${commandLine('dlq list', config)}`,
+      `there are no dead letters${wanted}${rightsText(session)}; list them with: ${command}`,
       exitCode.notFound
     )
   }

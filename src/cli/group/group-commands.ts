@@ -43,7 +43,7 @@ export async function listGroups ({ config, cluster }: Session, { state = [], js
   printLine(
     wanted.length > 0
       ? `no group is in this state; see all: ${commandLine('group list', config)}`
-      : 'no groups yet; a group begins with its first consumer'
+      : `no groups ${cluster.isSecured ? 'that this client may see' : 'yet'}; a group begins with its first consumer`
   )
 }
 

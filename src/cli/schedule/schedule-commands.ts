@@ -1,4 +1,5 @@
 /** Implements the `schedule` commands, for topics and for tubes. */
+import { systemClock } from '../../base/clock.ts'
 import { jobsTopic } from '../../base/domain/internal-topics.ts'
 import {
   missedPolicies,
@@ -87,20 +88,27 @@ export async function setSchedule (session: Session, flags: ScheduleFlags, [name
     if (isNew) printNote(`there was no topic ${place.topic}: the broker created it`)
   }
   if (flags.json === true) printJson(schedule)
-  else for (const line of scheduleAsLines(schedule)) printLine(line)
+  else for (const line of scheduleAsLines(schedule, systemClock.wallMs())) printLine(line)
 }
 
-export async function listSchedules (session: Session, flags: ScheduleFlags): Promise<void> {
-  const place = placeOf(session, flags)
+/** Returns the schedules of one place, or all that the client may read. */
+export async function schedulesIn (session: Session, place?: Place): Promise<AnySchedule[]> {
   await session.cluster.brokers()
   const schedules: AnySchedule[] = []
   if (place === undefined || 'topic' in place) schedules.push(...await ofTopics(session).list(place?.topic))
   if ((place === undefined || 'tube' in place) && await mayHaveJobs(session)) {
     schedules.push(...await new JobClient(session.cluster).schedules.list(place?.tube))
   }
+  return schedules
+}
+
+export async function listSchedules (session: Session, flags: ScheduleFlags): Promise<void> {
+  const place = placeOf(session, flags)
+  const schedules = await schedulesIn(session, place)
   if (flags.json === true) printJson(schedules)
-  else if (schedules.length > 0) console.log(schedulesAsText(schedules, await lastJobs(session, schedules)))
-  else if (place !== undefined) printLine(`${placeText(place)} has no schedules`)
+  else if (schedules.length > 0) {
+    console.log(schedulesAsText(schedules, await lastJobs(session, schedules), systemClock.wallMs()))
+  } else if (place !== undefined) printLine(`${placeText(place)} has no schedules`)
   else printLine(`there are no schedules${session.cluster.isSecured ? ' that this client may read' : ''}`)
 }
 
@@ -109,8 +117,8 @@ export async function showSchedule (session: Session, flags: ScheduleFlags, [nam
     topic: (schedules, schedule) => schedules.find(schedule),
     tube: (schedules, tube) => schedules.find(name!, tube)
   })
-  if (flags.json === true) printJson(scheduleAsJson(result))
-  else for (const line of [...scheduleAsLines(result), ...contentAsLines(result)]) printLine(line)
+  if (flags.json === true) return printJson(scheduleAsJson(result))
+  for (const line of [...scheduleAsLines(result, systemClock.wallMs()), ...contentAsLines(result)]) printLine(line)
 }
 
 const setPaused =

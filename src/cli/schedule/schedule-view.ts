@@ -11,12 +11,15 @@ import { Table } from '../terminal/table.ts'
 export type AnySchedule = Schedule | JobSchedule
 export type FullSchedule = ScheduleWithMessage | JobSchedule & { readonly job: ScheduledJob }
 
-export function scheduleAsLines (schedule: AnySchedule): string[] {
+/** Allows for the response's way, and for clocks that differ a little. */
+const overdueMs = 1000
+
+export function scheduleAsLines (schedule: AnySchedule, nowMs: number): string[] {
   const { name, timing: { windowMs, missed, overlap }, lastRun, droppedTicks, owner, suspension } = schedule
   const older = missed === 'once' ? 'older ones merge into one run' : 'older ones are dropped'
   return [
     `${name}: ${ticksText(schedule)}, to ${placeText(schedule)}`,
-    `  next runs: ${nextRunTexts(schedule).join(', ')}`,
+    `  next runs: ${nextRunTexts(schedule, nowMs).join(', ')}`,
     ...owner === undefined ? [] : [`  owner: ${owner}`],
     ...suspension === undefined ? [] : [`  suspended, because ${suspension}`],
     ...lastRun === null ? [] : [`  last run: ${lastRunText(schedule)}; dropped ticks: ${droppedTicks}`],
@@ -26,14 +29,14 @@ export function scheduleAsLines (schedule: AnySchedule): string[] {
 }
 
 /** @param jobs  the jobs of the last runs */
-export function schedulesAsText (schedules: readonly AnySchedule[], jobs: readonly JobStatus[]): string {
+export function schedulesAsText (schedules: readonly AnySchedule[], jobs: readonly JobStatus[], nowMs: number): string {
   const states = new Map(jobs.filter(({ state }) => state !== 'unknown').map(({ id, state }) => [id, state]))
   const hasOwners = schedules.some(({ owner }) => owner !== undefined)
   const ownerCell = (text: string): string[] => hasOwners ? [text] : []
   const table = new Table(['name', 'to', 'ticks', 'next runs', 'last run', 'dropped', ...ownerCell('owner')])
   for (const schedule of schedules) {
     const { name, droppedTicks, owner = 'none' } = schedule
-    const [first, ...later] = nextRunTexts(schedule)
+    const [first, ...later] = nextRunTexts(schedule, nowMs)
     const lastRun = lastRunText(schedule, states)
     table.push([name, placeText(schedule), ticksText(schedule), first!, lastRun, droppedTicks, ...ownerCell(owner)])
     for (const localTime of later) table.push(['', '', '', localTime, '', '', ...ownerCell('')])
@@ -85,9 +88,10 @@ function optionsText ({ priority, key, flow, ...job }: ScheduledJob & { readonly
   ].join(', ')
 }
 
-function nextRunTexts ({ isPaused, suspension, nextRuns }: AnySchedule): string[] {
+function nextRunTexts ({ isPaused, suspension, nextRuns }: AnySchedule, nowMs: number): string[] {
   if (isPaused === true) return ['none, it is paused']
-  return suspension === undefined ? nextRuns.map(({ localTime }) => localTime) : ['none, it is suspended']
+  if (suspension !== undefined) return ['none, it is suspended']
+  return nextRuns.map(({ at, localTime }) => nowMs - at.getTime() > overdueMs ? `${localTime} (overdue)` : localTime)
 }
 
 const placeText = (schedule: AnySchedule): string =>

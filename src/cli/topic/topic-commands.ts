@@ -128,7 +128,8 @@ export async function listTopics ({ config, cluster }: Session, { json, internal
     )
   }
   if (topics.length === 0) {
-    console.log(`no topics yet; make one with: ${commandLine('create-topic --topic NAME', config)}`)
+    const scope = cluster.isSecured ? 'that this client may see' : 'yet'
+    console.log(`no topics ${scope}; make one with: ${commandLine('create-topic --topic NAME', config)}`)
   } else {
     const table = new Table(['topic', 'partitions', 'replicas', 'id'])
     for (const { name, partitions, id } of topics) {

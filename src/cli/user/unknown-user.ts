@@ -7,5 +7,6 @@ import { printNote } from '../terminal/output.ts'
 export async function noteUnknownUser (admin: SecurityAdmin, name: string): Promise<void> {
   if (userNameProblem(name) !== undefined) return
   const users = (await admin.listUsers().catch(() => undefined))?.map(({ name }) => name)
-  if (users?.includes(name) === false) printNote(`note: there is no user ${name} yet${suggestion(name, users)}`)
+  if (users?.includes(name) !== false) return
+  printNote(`note: ${name} has no password, and needs one unless a certificate maps to it${suggestion(name, users)}`)
 }

@@ -6,6 +6,7 @@ import { adminUser, principalOf, userNameProblem } from '../../security/caller.t
 import type { ClientFlags, Session } from '../client-session.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'
+import { schedulesIn } from '../schedule/schedule-commands.ts'
 import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
@@ -62,9 +63,19 @@ export async function deleteUser (session: Session, flags: ClientFlags, words: r
   const acls = await admin.listAcls({ principal: principalOf(name) }).catch(() => [])
   await admin.deleteUser(name)
   printResult(flags, `deleted user ${name}`)
+  await noteSchedules(session, name)
   if (acls.length === 0) return
   const revoke = commandLine(`acl revoke --user ${shellWord(name)} --all`, session.config)
   printNote(`note: a new user of this name would get its ${plural(acls.length, 'ACL')}; to prevent that: ${revoke}`)
+}
+
+async function noteSchedules (session: Session, user: string): Promise<void> {
+  const owned = (await schedulesIn(session).catch(() => [])).filter(({ owner }) => owner === principalOf(user))
+  if (owned.length === 0) return
+  printNote(
+    `note: this suspends its ${plural(owned.length, 'schedule')}, which another user can set again; ` +
+      `see ${commandLine('schedule list', session.config)}`
+  )
 }
 
 async function findUser (admin: SecurityAdmin, { config }: Session, name: string) {

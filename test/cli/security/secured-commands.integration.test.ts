@@ -160,8 +160,31 @@ t.test('a worker finishes the jobs that it holds, and is told which right others
   await succeed(`jobs delete ${id} --token ${token} --profile worker`)
 })
 
+t.test('a repeated flag gets a note if it loses a value', async t => {
+  const grant = 'acl grant --dry-run --user a --role consumer --topic x --topic y --group g --group h'
+  t.equal((await run(`${grant} --user a`)).stderr, '')
+  const { code, stdout, stderr } = await run(`${grant} --user b --user c`)
+  t.same([code, stderr], [0, 'ringmq: --user takes one value, so only the last one is used\n'])
+  t.match(stdout, 'User:c')
+  t.match(await run(`${grant} --role consumer --role monitor --role consumer`), { stderr: /--role takes one value/ })
+})
+
+t.test('an empty list says that rights may hide entries', async t => {
+  for (const noun of ['topic', 'group']) t.match(await succeed(`${noun} list --profile worker`), /this client may see/)
+  t.match(await succeed('dlq list --topic orders --profile worker'), /of orders that this client may see/)
+  t.match(await run('dlq drop --topic orders --all --profile worker'), { code: 4, stderr: /that this client may see/ })
+})
+
+t.test('deleting a user says that its schedules stop', async t => {
+  await addUser('planner')
+  await succeed('acl grant --user planner --role producer --topic plans')
+  await succeed('create-topic --topic plans')
+  await succeed('schedule set daily --topic plans --every 1d --profile planner')
+  t.match(await run('user delete planner'), { code: 0, stderr: /suspends its 1 schedule,/ })
+})
+
 t.test('quotas are set, listed and removed', async t => {
-  t.match(await run('quota set --user shpo --produce-rate unlimited'), { code: 0, stderr: /no user shpo yet/ })
+  t.match(await run('quota set --user shpo --produce-rate unlimited'), { code: 0, stderr: /shpo has no password/ })
   await succeed('quota set --user shop --produce-rate 10MB --consume-rate 1MiB/s')
   await succeed('quota set --user * --client-id batch --request-percentage 12.5')
   await succeed('quota set --user User:shop --consume-rate unlimited')
@@ -199,6 +222,7 @@ t.test('the broker takes a renewed certificate, a revocation and a new secret wh
   let status = ''
   await until(async () => (status = await succeed('security status')).includes(fingerprints!))
   t.match(status, /cert.pem .* expires on/)
+  t.match(await json('security status'), [{ revocations: [{ issuer: /^RingMQ CA/, digests: [String] }] }])
   t.notMatch(status, before.certificates[0].serial)
   t.not((await run('whoami --profile mailer --timeout 1s')).code, 0)
   for (const secret of readFileSync(paths.clusterSecret, 'utf8').trim().split('\n')) t.notMatch(status, secret)
@@ -222,6 +246,7 @@ t.test('the status of a migrating cluster lists what on would reject, and the br
   await brokers.stop(2)
   const { code, stdout } = await run(`security status ${flag}`)
   t.equal(code, 5)
+  t.notMatch(stdout, brokers.running.get(0)!.address, 'a healthy broker is not blamed')
   for (const text of ['anonymous client', 'User:ANONYMOUS lacks Create', 'broker b2 gave no status']) {
     t.match(stdout, text)
   }
