@@ -90,12 +90,14 @@ export class IdleWeek {
   #rest (): void {
     const { world, watch } = this.#options
     const endMs = world.nowMs + restMsMax
-    let writes = watch.writes
+    // A new leader appends an entry too, after which its log needs a few seconds to be trimmed.
+    const changes = (): number => watch.writes + watch.elections
+    let seen = changes()
     for (let sinceMs = world.nowMs; world.nowMs < sinceMs + quietMs;) {
       if (world.nowMs > endMs) world.violate('IdleWritesNothing', `logs still grow after ${restMsMax} idle ms`)
       world.run(world.nowMs + 1000)
-      if (watch.writes !== writes) sinceMs = world.nowMs
-      writes = watch.writes
+      if (changes() !== seen) sinceMs = world.nowMs
+      seen = changes()
     }
   }
 
