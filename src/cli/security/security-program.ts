@@ -64,7 +64,6 @@ export function addSecurityCommands (program: Command): void {
     'replace the CA without downtime, in three steps',
     [
       'rotate-ca security add',
-      'rotate-ca security add --ca company-ca.pem',
       'rotate-ca security swap',
       'rotate-ca security remove'
     ],
