@@ -169,6 +169,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/broker/tls-state.ts',
     'src/broker/tls-trust.ts',
     'src/sasl/scram-keys.ts',
+    'src/net/kafka/requests/own-token.ts',
     'src/monitor/post.ts',
     'src/jobs/broker-tokens.ts',
     'src/jobs/mysql/debounces.ts',

@@ -1,5 +1,4 @@
 /** Gives the security APIs, the leader of the job queue and the schedules their view of this broker. */
-import { listenersOf } from '../base/config/listeners.ts'
 import type { TubeRights } from '../actors/jobs/job-access.ts'
 import type { OwnerRights } from '../actors/pending/schedules/parts.ts'
 import { Operation, resourceText, ResourceType, tubeResource } from '../base/domain/acl.ts'
@@ -12,7 +11,7 @@ import { networkId, type ReactorInit } from './actor-specs.ts'
 
 /** @param total  returns the sum of a metric over all threads */
 export function brokerSecurity (
-  { config, threads }: ReactorInit,
+  { config, threads, listenerConfigs }: ReactorInit,
   files: SecurityFiles,
   total: (metric: Metric) => number
 ): BrokerSecurity {
@@ -20,7 +19,7 @@ export function brokerSecurity (
     mode: config.securityMode,
     networkActors: Array.from({ length: threads }, (_, thread) => networkId(thread)),
     files,
-    listeners: listenersOf(config),
+    listeners: listenerConfigs,
     hasSignIn: config.oauthClientId !== '',
     auditLost: () => total(metrics.auditLost)
   }

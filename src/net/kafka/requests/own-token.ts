@@ -3,7 +3,6 @@
  * of another user's call, or make that call look like a repetition.
  */
 import type { RetryToken } from '../../../actors/jobs/messages.ts'
-import { hmac } from '../../../sasl/scram-keys.ts'
 import { anonymousPrincipal, type Caller } from '../../../security/caller.ts'
 import type { Exchange } from '../session.ts'
 
@@ -14,8 +13,9 @@ const scopes = new WeakMap<Caller, string>()
 export function ownToken (retry: RetryToken, { session: { caller } }: Exchange): RetryToken {
   if (caller.principal === anonymousPrincipal) return retry
   if (!scopes.has(caller)) {
-    const digest = hmac('SCRAM-SHA-256', Buffer.from('ringmq retry'), caller.principal)
-    scopes.set(caller, Buffer.from(digest).toString('base64url', 0, 9))
+    // An import would cost each thread memory even with security off.
+    const { hash } = process.getBuiltinModule('node:crypto')
+    scopes.set(caller, hash('sha256', caller.principal, 'base64url').slice(0, 12))
   }
   return { ...retry, sender: `${scopes.get(caller)}.${retry.sender}` }
 }
