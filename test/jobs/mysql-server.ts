@@ -53,6 +53,8 @@ export class MySQLServer {
       '--no-defaults',
       `--datadir=${join(folder, 'data')}`,
       `--user=${userInfo().username}`,
+      // A server that starts deletes the temporary tables of all others that share this folder.
+      `--tmpdir=${folder}`,
       '--innodb-log-file-size=16M',
       ...flags
     ]
