@@ -99,6 +99,17 @@ t.test('a deployment waits for the tick in flight, and a deposed leader rejects 
   await jobs.done()
 })
 
+t.test('a tick whose idempotency key is taken counts as dropped, and the warning says why', async t => {
+  const jobs = await setUpJobs()
+  const [{ nextTicks }] = (await jobs.call(set('sweep', { every: '10s' }, 'cleanup'))).schedules
+  await jobs.put('x', { tube: 'cleanup', ownId: `sweep@${nextTicks[0].atMs}` })
+  const { scheduleWarnings } = jobs.cluster
+  await jobs.cluster.until(() => scheduleWarnings.length > 0, 'a warning')
+  t.match(scheduleWarnings, [/another job has its idempotency key/])
+  t.match((await jobs.call(list)).schedules, [{ droppedTicks: 1 }])
+  await jobs.done()
+})
+
 t.test('a repeated call changes nothing at the next leader, and its receipt takes no capacity and expires', async t => {
   const jobs = await setUpJobs({ settings: { 'ringmq.pending.max': '2' } })
   const requests = [set('sweep', { every: '3650d' }, 'a'), control('pause'), control('trigger'), {

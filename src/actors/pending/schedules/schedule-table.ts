@@ -23,7 +23,7 @@ const firstId = 2 ** 52 + 2 ** 51
 const warningPauseMs = 600_000
 const noSchedules: ReadonlyMap<string, Schedule> = new Map()
 
-type Trouble = 'clock' | 'missed' | 'overlap' | 'capacity' | 'quota'
+type Trouble = 'clock' | 'missed' | 'overlap' | 'key' | 'capacity' | 'quota'
 
 export interface Schedule extends HeapItem {
   readonly name: string

@@ -210,6 +210,8 @@ export class Ticks {
       if (missedTicks > 0) {
         events.missed(missedTicks)
         table.warn(schedule, 'missed', missedProblem(missedTicks), dateMs)
+      } else if (tickMs !== undefined && run === undefined) {
+        table.warn(schedule, 'key', 'a tick was dropped, because another job has its idempotency key', dateMs)
       } else if (droppedTicks > 0) table.warn(schedule, 'overlap', 'a tick fell due while a run was unfinished', dateMs)
     }
   }
