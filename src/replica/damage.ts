@@ -37,9 +37,9 @@ export class ReplicaDamage {
   }
 
   /**
-   * Records that a leader read damaged batches, for a follower or for the request of a client. One such read proves
-   * nothing, because the log may have been truncated meanwhile. After a second one at the same offset, the damage is
-   * reported and the leader tries to transfer leadership to a caught-up replica, which has its own copy.
+   * Records that a leader read damaged batches for a follower. One such read proves nothing, because the log may have
+   * been truncated meanwhile. After a second one at the same offset, the damage is reported and the leader tries to
+   * transfer leadership to a caught-up replica, which has its own copy.
    */
   read (offset: Offset, { self, leading }: Raft): void {
     this.#reads = offset === this.#offset ? this.#reads + 1 : 1

@@ -1,7 +1,6 @@
 /** Serves the statuses of jobs and of their children. Only results that are not cached are read from disk. */
 import { Operation } from '../../base/domain/acl.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { Offset } from '../../base/domain/ids.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { jobBytes } from './job-bodies.ts'
@@ -17,6 +16,7 @@ import type {
   WaitJobs
 } from './messages.ts'
 import type { Results } from './results.ts'
+import { UnreadableResults } from './unreadable-results.ts'
 
 /** A response is full once it has reached this size. */
 const pageBytesMax = 1 << 20
@@ -52,10 +52,12 @@ export interface StatusesOptions extends JobParts {
 }
 
 export class Statuses {
+  readonly #unreadable: UnreadableResults
   readonly #options: StatusesOptions
 
   constructor (options: StatusesOptions) {
     this.#options = options
+    this.#unreadable = new UnreadableResults(options)
   }
 
   handle (request: FindStatuses | ListChildren, out: Outbox): void {
@@ -175,7 +177,7 @@ export class Statuses {
   }
 
   #send (request: StatusRequest, reply: JobStatuses | ChildrenListed, unread: readonly Status[], out: Outbox): void {
-    const { replica, store, bodies, responses } = this.#options
+    const { store, bodies, responses } = this.#options
     if (unread.length === 0) return responses.send(request, reply, out)
     const { rows } = store()
     const found = unread.map(({ id }) => rows.find(id))
@@ -192,7 +194,7 @@ export class Statuses {
         else {
           responses.reject(request, ErrorCode.KAFKA_STORAGE_ERROR, out)
           // Every wait that includes this job fails until a replica with an intact copy leads.
-          return replica.cannotRead(rows.segment(row) as Offset, out)
+          return this.#unreadable.report(status.id, rows.segment(row), out)
         }
       }
       this.#send(request, reply, again, out)
