@@ -71,7 +71,8 @@ export class Watch {
     const judges = invariants((name, message) => world.violate(name, message), {
       alwaysSynced: shape.flush === 'always',
       apart: shape.apart,
-      isSound: shape.leadersStay ? broker => nemesis.isSound(broker) : undefined,
+      // The stop before the idle week is no fault, and some brokers finish it before others.
+      isSound: shape.leadersStay ? broker => nemesis.isSound(broker) && brokers[broker - 1]!.runs : undefined,
       putBackFromMs: broker => brokers[broker - 1]!.clock.putBackFromMs,
       latestDateMs: () => Math.max(...brokers.flatMap(({ clock }) => [clock.wallMs(), clock.putBackFromMs])),
       nowMs: () => world.nowMs,

@@ -58,7 +58,7 @@ export class ResultStands implements Invariant {
       if (after !== undefined) return difference(id, { ...after, due }, row)
       const others = [...rows.values()].filter(other => other.state === RowState.done).length
       // A result that was dated by a clock far ahead expires by the time that has really passed.
-      const hadItsTime = atMs - (this.#ended.get(id)?.atMs ?? atMs) > Number(optional.keepMs)
+      const hadItsTime = atMs - (this.#ended.get(id)?.atMs ?? atMs) > Number(optional.keepMs ?? 0)
       const isEarly = due > dateMs() && !hadItsTime && others < this.#promises.resultsMax
       return isEarly ? `removes the result of job ${id} ${due - dateMs()} ms early` : undefined
     }
