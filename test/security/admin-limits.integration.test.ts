@@ -1,8 +1,10 @@
 /** No limit on connections keeps the administrator out, and the HTTP API is no way around a user's quota. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import kafkajs from 'kafkajs'
 import t from 'tap'
 import { resetAdminPassword } from '../../src/cli/security/security-folder.ts'
+import { apiVersions } from '../../src/protocol/apis/api-versions.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { RawClient } from '../broker/raw-client.ts'
 import { passwordOf, Stage } from '../client/security/stage.ts'
@@ -44,10 +46,21 @@ for (const [name, value] of [['ringmq.connections', 1], ['connection_creation_ra
         t.equal((await asShop('GET /me')).status, 503)
         t.equal((await asShop('POST /login', { user: 'shop', password })).status, 503)
         const client = await RawClient.connectTls(address, { ca: folder.ca })
+        client.clientId = 'ringmq'
         await t.rejects(logIn(client, 'SCRAM-SHA-256', 'shop', password), 'a guess gets no answer')
         client.close()
       }
       t.match(JSON.stringify(await asAdmin('GET /audit?search=User:shop')), 'too many connections')
+      const { Kafka, logLevel } = kafkajs
+      const sasl = { mechanism: 'scram-sha-256', username: 'shop', password: sharedPassword } as const
+      const options = { brokers: [address], ssl: { ca: folder.ca }, sasl, connectionTimeout: 60_000 }
+      const other = new Kafka({ ...options, retry: { retries: 1 }, logLevel: logLevel.NOTHING }).admin()
+      await t.rejects(other.connect(), { name: 'KafkaJSNumberOfRetriesExceeded' }, 'KafkaJS retries')
+      await other.disconnect()
+      const java = await RawClient.connectTls(address, { ca: folder.ca })
+      await java.call(apiVersions, 3, { clientSoftwareName: 'apache-kafka-java', clientSoftwareVersion: '4' })
+      await t.resolves(logIn(java, 'SCRAM-SHA-256', 'admin', folder.adminPassword), "Kafka's tools get in as admin")
+      java.close()
     }
     t.equal((await new Stage(t, address, folder).admin.listUsers()).length, 1)
     await setQuota(null)

@@ -56,6 +56,13 @@ export interface SaslParts {
   readonly reauthMs: number
 }
 
+/**
+ * Only the login shows whether a surplus connection is the administrator's. KafkaJS takes a close at that point for a
+ * wrong password and gives up, so the clients that cannot be told from it are closed before.
+ */
+const retriesCutLogin = ({ takesHints, clientId }: Session): boolean =>
+  takesHints || clientId?.startsWith('ringmq') === true
+
 export class SaslLogin implements SessionLogin {
   readonly #session: Session
   readonly #memory: ConnectionMemory
@@ -182,6 +189,11 @@ export class SaslLogin implements SessionLogin {
     if (this.#conversation !== undefined || (this.#isLoggedIn && !isRenewal)) {
       respond(ErrorCode.ILLEGAL_SASL_STATE)
       return this.#close('the client began a second login that does not renew its first')
+    }
+    if (this.#parts.isSurplus === true && !retriesCutLogin(this.#session)) {
+      this.#parts.gateway.audit.login(caller, { mechanism, failure: surplusReason })
+      this.#session.connection.destroy(surplusReason)
+      return false
     }
     const principal = this.#isLoggedIn ? caller.principal : undefined
     this.#conversation = this.#parts.logins.converse(caller, mechanism, { principal, isSurplus: this.#parts.isSurplus })
