@@ -355,7 +355,12 @@ export class TransactionSession {
     const replaced = present.find(([name, id]) => (namedIds.get(name) ?? this.#inputIds.get(name) ?? id) !== id)
     if (this.#inputIds.size >= inputsMax) this.#inputIds.clear()
     for (const [name, id] of present) this.#inputIds.set(name, id)
-    if (replaced !== undefined) throw new InputDeletedError(replaced[0], true)
+    if (replaced === undefined) return
+    // The error must not invite a retry, which would commit the old offsets.
+    throw new RingMQError(
+      'UNKNOWN_TOPIC_ID',
+      `the transaction was aborted because topic ${replaced[0]} was recreated; read it again from the committed offsets`
+    )
   }
 
   /**

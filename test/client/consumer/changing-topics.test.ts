@@ -88,7 +88,7 @@ t.test('sendOffsets rejects an offset of the old topic', async t => {
   const oldId = await presentId()
   await commit(2)
   await recreate(raw)
-  await t.rejects(commit(3), { code: 'UNKNOWN_TOPIC_ID' }, 'once without an id')
+  await t.rejects(commit(3), { code: 'UNKNOWN_TOPIC_ID', canRetry: false }, 'once without an id')
   await t.rejects(commit(3, oldId), { code: 'UNKNOWN_TOPIC_ID' }, 'and always with the old one')
   await t.rejects(commit(3, 'numbers'), { code: 'INVALID_ARGUMENT' })
   t.same(await committedBy(raw), [-1])
