@@ -1,9 +1,10 @@
 /**
  * The two rings between this thread and another, and the overflow queue of the outgoing ring.
  *
- * A frame's tag holds its codec and recipient: `code << 24 | actor id`. A payload above a quarter of the ring is sent
- * in consecutive pieces, which the receiver reassembles in one buffer. While the outgoing ring is full, frames wait in
- * a bounded queue. The thread never blocks on the peer, and keeps draining the incoming ring.
+ * A frame's tag holds its codec and recipient: `code << 24 | actor id`. A payload that fits neither into a quarter of
+ * the ring nor into the spill area is sent in consecutive pieces, which the receiver reassembles in one buffer. While
+ * the outgoing ring is full, frames wait in a bounded queue. The thread never blocks on the peer, and keeps draining
+ * the incoming ring.
  */
 import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
@@ -12,6 +13,7 @@ import type { Codecs } from './codec.ts'
 import { ringDoorbell } from './doorbell.ts'
 import { Mailbox } from './mailbox.ts'
 import { memoryOf, RingReader, RingWriter, type Memory } from './ring.ts'
+import type { SpillArea } from './spill-area.ts'
 import { mailWord } from './thread-words.ts'
 
 /** The shared memory that the supervisor gives a thread for each of its peers. */
@@ -21,6 +23,9 @@ export interface LinkEnds {
   readonly incoming: SharedArrayBuffer
   /** The peer thread's shared flags, through which this thread announces new frames and wakes the peer. */
   readonly peer: SharedArrayBuffer
+  /** The spill areas of this thread and of the peer. Large rings need none. */
+  readonly outgoingSpill?: SharedArrayBuffer | undefined
+  readonly incomingSpill?: SharedArrayBuffer | undefined
 }
 
 export interface LinkLimits {
@@ -38,8 +43,6 @@ const waitingFramesMax = 1 << 17
 const firstPieceCode = 120
 const pieceCode = 121
 const firstPieceHeaderBytes = 8
-/** A reassembly buffer above this size is freed after use. */
-const assemblyBytesKept = 2 << 20
 export const actorIdBits = 24
 
 /** A frame that waits for free space in the ring. Its bytes are a copy. */
@@ -57,7 +60,10 @@ export class Link {
   readonly #writer: RingWriter
   readonly #reader: RingReader
   readonly #peer: Int32Array
+  readonly #spill: SpillArea | undefined
   readonly #pieceBytesMax: number
+  /** The largest payload that may cross in one frame. */
+  readonly #wholeBytesMax: number
   readonly #stepBytes: number
   readonly #onSending: (link: Link) => void
   readonly #waiting = new Mailbox<WaitingFrame>(waitingFramesMax)
@@ -79,16 +85,29 @@ export class Link {
   /**
    * @param onSending  called when the link needs {@link publish} and {@link settle}, and not again until it has settled
    */
-  constructor (ends: LinkEnds, codecs: Codecs, limits: LinkLimits, onSending: (link: Link) => void = () => {}) {
+  constructor (
+    ends: LinkEnds,
+    codecs: Codecs,
+    limits: LinkLimits,
+    onSending: (link: Link) => void = () => {},
+    spill?: SpillArea
+  ) {
     this.#onSending = onSending
     this.thread = ends.thread
     this.#codecs = codecs
     this.#limits = limits
-    this.#writer = new RingWriter(ends.outgoing)
-    this.#reader = new RingReader(ends.incoming)
+    this.#spill = spill
+    this.#writer = new RingWriter(ends.outgoing, spill)
+    this.#reader = new RingReader(ends.incoming, ends.incomingSpill)
     this.#peer = new Int32Array(ends.peer)
     this.#pieceBytesMax = this.#writer.capacity / 4
-    this.#stepBytes = Math.min(this.#pieceBytesMax, stepBytesMax)
+    this.#wholeBytesMax = Math.max(this.#pieceBytesMax, spill?.payloadBytesMax ?? 0)
+    this.#stepBytes = Math.min(this.#wholeBytesMax, stepBytesMax)
+  }
+
+  /** Frees the payloads that the peer has not read. Call it only after the peer has exited. */
+  discard (): void {
+    this.#spill?.forget(this.#writer)
   }
 
   /** The size of the frames that wait for free space in the outgoing ring. */
@@ -106,7 +125,7 @@ export class Link {
     const codec = this.#codecs.of(message.kind)
     if (codec !== undefined && this.#waiting.count === 0) {
       const length = codec.size(message)
-      if (length <= this.#pieceBytesMax) {
+      if (length <= this.#wholeBytesMax) {
         const offset = this.#writer.reserve(length)
         if (offset >= 0) {
           codec.write(message, this.#writer.memory, offset)
@@ -249,16 +268,18 @@ export class Link {
   #write (frame: WaitingFrame): boolean {
     const { bytes, tag } = frame
     const writer = this.#writer
-    const whole = bytes.length <= this.#pieceBytesMax
+    const wholeOffset = frame.sent === 0 && bytes.length <= this.#wholeBytesMax ? writer.reserve(bytes.length) : -1
+    if (wholeOffset >= 0) {
+      writer.memory.bytes.set(bytes, wholeOffset)
+      this.#commit(tag)
+      return true
+    }
+    if (bytes.length <= this.#pieceBytesMax) return false
+    // Pieces need only the ring, so a peer that hangs with the whole spill area cannot block the others.
     do {
       const pieceBytes = this.#nextPieceBytes(frame)
       let offset = writer.reserve(pieceBytes)
       if (offset < 0) return false
-      if (whole) {
-        writer.memory.bytes.set(bytes, offset)
-        this.#commit(tag)
-        return true
-      }
       let remaining = pieceBytes
       if (frame.sent === 0) {
         writer.memory.view.setInt32(offset, bytes.length, true)
@@ -282,9 +303,7 @@ export class Link {
       this.#assemblyTag = memory.view.getInt32(offset + 4, true)
       this.#assembledBytes = 0
       assert(this.#assemblyBytes <= this.#limits.messageBytesMax, 'announced message is too large')
-      if (this.#assembly === undefined || this.#assembly.bytes.length < this.#assemblyBytes) {
-        this.#assembly = memoryOf(new ArrayBuffer(this.#assemblyBytes))
-      }
+      this.#assembly = memoryOf(new ArrayBuffer(this.#assemblyBytes))
       offset += firstPieceHeaderBytes
       length -= firstPieceHeaderBytes
     }
@@ -295,7 +314,7 @@ export class Link {
     this.#assembledBytes += length
     if (this.#assembledBytes < this.#assemblyBytes) return
     const tag = this.#assemblyTag
-    if (assembly.bytes.length > assemblyBytesKept) this.#assembly = undefined
+    this.#assembly = undefined
     deliver((tag & 0xffffff) as ActorId, this.#codecs.decode(tag >>> actorIdBits, assembly, 0, this.#assemblyBytes))
   }
 }

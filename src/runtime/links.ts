@@ -9,6 +9,7 @@ import type { Message } from '../base/effect.ts'
 import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import type { Codecs } from './codec.ts'
 import { Link, type LinkEnds, type LinkLimits } from './link.ts'
+import { SpillArea } from './spill-area.ts'
 import { mailWord } from './thread-words.ts'
 
 export interface LinksLimits extends LinkLimits {
@@ -18,6 +19,9 @@ export interface LinksLimits extends LinkLimits {
 
 export class Links {
   readonly #links: (Link | undefined)[] = []
+  /** The link to each peer that was disconnected. Its spilled payloads must stay until the peer has exited. */
+  readonly #lost = new Map<ThreadIndex, Link>()
+  #spill: SpillArea | undefined
   readonly #words: Int32Array
   readonly #codecs: Codecs
   readonly #limits: LinksLimits
@@ -37,15 +41,20 @@ export class Links {
     return this.#links[thread]
   }
 
-  /** Connects a peer, or its replacement. */
+  /** Connects a peer, or the replacement of one that has exited. */
   connect (ends: LinkEnds): void {
     this.disconnect(ends.thread)
-    this.#links[ends.thread] = new Link(ends, this.#codecs, this.#limits, link => this.#sending.push(link))
+    this.#lost.get(ends.thread)?.discard()
+    this.#lost.delete(ends.thread)
+    this.#spill ??= ends.outgoingSpill && new SpillArea(ends.outgoingSpill)
+    this.#links[ends.thread] = new Link(ends, this.#codecs, this.#limits, link => this.#sending.push(link), this.#spill)
     // The peer may have sent already, and a poll of the other rings may have cleared the flag that it set.
     Atomics.store(this.#words, mailWord, 1)
   }
 
   disconnect (thread: ThreadIndex): void {
+    const lost = this.#links[thread]
+    if (lost !== undefined) this.#lost.set(thread, lost)
     this.#links[thread] = undefined
     this.#sending = this.#sending.filter(link => link.thread !== thread)
   }

@@ -9,6 +9,7 @@
  *
  *  frame:  int32 length | int32 tag | payload, padded to 8 bytes
  *  wrap:   int32 -1, the rest of the ring is unused
+ *  spill:  int32 -2 | int32 tag | int32 offset | int32 length, of a payload in the producer's spill area
  * ```
  *
  * Head and tail are 32-bit byte counters that wrap around, so they are compared with `(a - b) | 0`, never with `<`.
@@ -18,6 +19,7 @@
  * Small frames wrap early, so that only large frames or a backlog make all of a large ring resident.
  */
 import { assert } from '../base/assert.ts'
+import type { Extent, SpillArea } from './spill-area.ts'
 
 /** Two views of the same bytes, for copies and for typed fields. Offsets count from the start of `bytes`. */
 export interface Memory {
@@ -32,6 +34,9 @@ const spaceWantedWord = 48
 const headerBytes = 256
 const frameHeaderBytes = 8
 const wrapMark = -1
+const spillMark = -2
+/** The size of what a frame holds in place of a spilled payload. */
+const referenceBytes = 8
 /** Frames of up to `smallFrameBytes` stay within this part of the ring, unless the consumer lags by half of it. */
 const warmBytes = 1 << 20
 const smallFrameBytes = 32 * 1024
@@ -66,21 +71,30 @@ export function memoryOf (
 
 /** The producer's end. Used by one thread only. */
 export class RingWriter {
-  readonly memory: Memory
+  /** The memory of the last reservation: the ring or the spill area. */
+  memory: Memory
   readonly capacity: number
   /** The largest payload that always fits into an empty ring, whatever the position of its tail. */
   readonly payloadBytesMax: number
   readonly #words: Int32Array
   readonly #mask: number
+  readonly #ringMemory: Memory
+  readonly #spill: SpillArea | undefined
+  readonly #spillMemory: Memory | undefined
   #tail: number
   #published: number
   #head: number
   #reservedIndex = -1
   #reservedBytes = 0
+  #reservedExtent: Extent | undefined
+  /** The bytes spilled since the last {@link publish}. */
+  #spilledBytes = 0
 
-  constructor (shared: SharedArrayBuffer) {
+  constructor (shared: SharedArrayBuffer, spill?: SpillArea) {
     this.#words = new Int32Array(shared)
-    this.memory = memoryOf(shared)
+    this.memory = this.#ringMemory = memoryOf(shared)
+    this.#spill = spill
+    this.#spillMemory = spill && memoryOf(spill.shared)
     this.capacity = shared.byteLength - headerBytes
     this.payloadBytesMax = this.capacity / 2 - frameHeaderBytes
     this.#mask = this.capacity - 1
@@ -91,14 +105,26 @@ export class RingWriter {
 
   /** The number of bytes that are written but not yet visible to the consumer. */
   get unpublishedBytes (): number {
-    return (this.#tail - this.#published) | 0
+    return ((this.#tail - this.#published) | 0) + this.#spilledBytes
   }
 
   /**
    * Reserves space for one payload and returns its offset in {@link memory}, or -1 if the ring is too full. Write
    * exactly `bytes` bytes there, then call {@link commit}. A reservation that is not committed is discarded.
+   * A payload above {@link payloadBytesMax} needs space in the spill area, which even an empty ring cannot promise.
    */
   reserve (bytes: number): number {
+    this.#reservedBytes = bytes
+    if (this.#spill === undefined) return this.#reserveInRing(bytes)
+    // Payloads leave half of the ring to references, so that a backlog can be much larger than the ring.
+    const spills = bytes > referenceBytes && !this.#hasFree(2 * bytes + this.capacity / 2)
+    const extent = this.#reservedExtent = spills ? this.#spill.extentFor(this, bytes) : undefined
+    this.memory = extent === undefined ? this.#ringMemory : this.#spillMemory!
+    if (extent === undefined) return bytes > this.payloadBytesMax ? -1 : this.#reserveInRing(bytes)
+    return this.#reserveInRing(referenceBytes) < 0 ? -1 : extent.next
+  }
+
+  #reserveInRing (bytes: number): number {
     assert(bytes <= this.payloadBytesMax, 'payload larger than half the ring')
     const frameBytes = (frameHeaderBytes + bytes + 7) & ~7
     let index = this.#tail & this.#mask
@@ -112,7 +138,6 @@ export class RingWriter {
       index = 0
     }
     this.#reservedIndex = index
-    this.#reservedBytes = bytes
     return headerBytes + index + frameHeaderBytes
   }
 
@@ -121,10 +146,21 @@ export class RingWriter {
     const index = this.#reservedIndex
     assert(index >= 0, 'commit without reserve')
     const word = (headerBytes + index) >> 2
-    this.#words[word] = this.#reservedBytes
-    this.#words[word + 1] = tag
-    this.#tail = (this.#tail + ((frameHeaderBytes + this.#reservedBytes + 7) & ~7)) | 0
+    const bytes = this.#reservedBytes
+    const extent = this.#reservedExtent
     this.#reservedIndex = -1
+    this.#words[word + 1] = tag
+    if (extent === undefined) {
+      this.#words[word] = bytes
+      this.#tail = (this.#tail + ((frameHeaderBytes + bytes + 7) & ~7)) | 0
+      return
+    }
+    this.#words[word] = spillMark
+    this.#words[word + 2] = extent.next
+    this.#words[word + 3] = bytes
+    extent.sequence = this.#tail = (this.#tail + frameHeaderBytes + referenceBytes) | 0
+    extent.next += (bytes + 7) & ~7
+    this.#spilledBytes += bytes
   }
 
   /** Makes all committed frames visible. Returns false when there was nothing new. */
@@ -132,10 +168,17 @@ export class RingWriter {
     if (this.#tail === this.#published) return false
     Atomics.store(this.#words, tailWord, this.#tail)
     this.#published = this.#tail
+    this.#spilledBytes = 0
     return true
   }
 
-  /** Whether a payload of `bytes` would fit now. */
+  /** Whether the consumer has released all frames before `sequence`, which may be a tail of any age. */
+  isReleased (sequence: number): boolean {
+    this.#head = Atomics.load(this.#words, headWord)
+    return (this.#tail - sequence) >>> 0 >= (this.#tail - this.#head) >>> 0
+  }
+
+  /** Whether a payload of `bytes` would fit now, even without the spill area. */
   hasCapacity (bytes: number): boolean {
     const frameBytes = (frameHeaderBytes + bytes + 7) & ~7
     const untilEnd = this.capacity - (this.#tail & this.#mask)
@@ -159,7 +202,8 @@ export class RingWriter {
 
 /** The consumer's end. Used by one thread only. After {@link next}, `offset`, `length` and `tag` describe the frame. */
 export class RingReader {
-  readonly memory: Memory
+  /** The memory that holds the payload: the ring or the spill area. */
+  memory: Memory
   readonly capacity: number
   /** Where the payload starts in {@link memory}. */
   offset = 0
@@ -168,13 +212,19 @@ export class RingReader {
   tag = 0
   readonly #words: Int32Array
   readonly #mask: number
+  readonly #ringMemory: Memory
+  readonly #spillMemory: Memory | undefined
   #head: number
   #released: number
   #tail: number
+  /** The spilled bytes read since the last {@link release}. */
+  #spilledBytes = 0
 
-  constructor (shared: SharedArrayBuffer) {
+  /** @param spill  the producer's spill area */
+  constructor (shared: SharedArrayBuffer, spill?: SharedArrayBuffer) {
     this.#words = new Int32Array(shared)
-    this.memory = memoryOf(shared)
+    this.memory = this.#ringMemory = memoryOf(shared)
+    this.#spillMemory = spill && memoryOf(spill)
     this.capacity = shared.byteLength - headerBytes
     this.#mask = this.capacity - 1
     this.#head = Atomics.load(this.#words, headWord)
@@ -197,13 +247,26 @@ export class RingReader {
       index = 0
       length = this.#words[headerBytes >> 2]!
     }
+    const isSpilled = length === spillMark
+    if (isSpilled) length = referenceBytes
     assert(length >= 0 && index + frameHeaderBytes + length <= this.capacity, 'frame leaves the ring')
     this.tag = this.#words[(headerBytes + index + 4) >> 2]!
     this.offset = headerBytes + index + frameHeaderBytes
     this.length = length
     this.#head = (this.#head + ((frameHeaderBytes + length + 7) & ~7)) | 0
     assert(((this.#tail - this.#head) | 0) >= 0, 'frame longer than what was published')
+    if (isSpilled) this.#followReference()
+    else this.memory = this.#ringMemory
     return true
+  }
+
+  #followReference (): void {
+    const word = this.offset >> 2
+    this.memory = this.#spillMemory!
+    this.offset = this.#words[word]!
+    this.length = this.#words[word + 1]!
+    assert(this.offset + this.length <= this.memory.bytes.length, 'payload leaves the spill area')
+    this.#spilledBytes += this.length
   }
 
   /** Whether there is a published frame that {@link next} has not reached yet. */
@@ -213,7 +276,7 @@ export class RingReader {
 
   /** The number of bytes that were read but not yet released to the producer. */
   get unreleasedBytes (): number {
-    return (this.#head - this.#released) | 0
+    return ((this.#head - this.#released) | 0) + this.#spilledBytes
   }
 
   /**
@@ -224,6 +287,7 @@ export class RingReader {
     if (this.#head === this.#released) return false
     Atomics.store(this.#words, headWord, this.#head)
     this.#released = this.#head
+    this.#spilledBytes = 0
     return Atomics.load(this.#words, spaceWantedWord) === 1 && Atomics.exchange(this.#words, spaceWantedWord, 0) === 1
   }
 }

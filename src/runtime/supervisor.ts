@@ -13,7 +13,7 @@ import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
 import { ActorNames } from './actor-names.ts'
 import { ActorState, actorsMax, createPlacement, Placement, threadsMax } from './placement.ts'
 import type { ActorSpec } from './program.ts'
-import { ringBytesFor, RingMesh } from './ring-mesh.ts'
+import { meshSizesFor, RingMesh } from './ring-mesh.ts'
 import type { OnRuntimeEvent } from './runtime-event.ts'
 import type { SystemLimits } from './system-options.ts'
 import { Thread, ThreadGone, type ThreadEnd } from './thread.ts'
@@ -27,11 +27,6 @@ import {
 import { beatMsOf, ThreadWatch } from './thread-watch.ts'
 
 export const supervisorDefaults = {
-  /**
-   * The size of each ring, a power of two. There are threads × (threads - 1) rings, whose memory is touched on demand.
-   * With few threads the default is larger; see {@link ringBytesFor}.
-   */
-  ringBytes: 1 << 20,
   ringFirstSequence: 0,
   /** A thread is terminated if its heartbeat counter, which its event loop increments, stands still for this long. */
   silentMs: 5000,
@@ -76,6 +71,9 @@ export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
    * The spec of each thread's network actor, which has the thread's index as its id and starts before all other actors.
    */
   readonly edge?: ActorSpec
+  /** The size of each ring, a power of two, and of each spill area. {@link meshSizesFor} gives the defaults. */
+  readonly ringBytes?: number
+  readonly spillBytes?: number
   readonly actorsMax?: number
   readonly limits?: Partial<SystemLimits>
   readonly resourceLimits?: ResourceLimits
@@ -122,9 +120,9 @@ export class Supervisor implements SupervisorControl {
   #closing = false
 
   private constructor (options: SupervisorOptions) {
-    this.#options = { ...supervisorDefaults, ringBytes: ringBytesFor(options.threads), ...options }
+    this.#options = { ...supervisorDefaults, ...options }
     this.#onEvent = options.onEvent ?? (() => {})
-    this.#mesh = new RingMesh(this.#options)
+    this.#mesh = new RingMesh({ ...meshSizesFor(options.threads), ...this.#options })
     const slots = options.actorsMax ?? actorsMax
     this.placement = new Placement(createPlacement(slots))
     this.#names = new ActorNames({ first: options.threads, max: slots })

@@ -75,6 +75,10 @@ t.test('messages many times larger than the ring go in pieces', async t => {
   await crossTraffic(t, {}, { count: 100, sizeMax: 100_000, window: 4 })
 })
 
+t.test('a spill area that fills up and is reused', async t => {
+  await crossTraffic(t, { spillBytes: 256 << 10 }, { count: 1000, sizeMax: 40_000, window: 16 })
+})
+
 t.test('threads that fall asleep again and again are woken each time', async t => {
   await crossTraffic(t, {}, { count: 400, sizeMax: 64, window: 1, pauses: 0.3 })
 })

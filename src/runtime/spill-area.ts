@@ -1,0 +1,86 @@
+/**
+ * The shared memory in which a thread puts the payloads that are too large or too many for its small rings. A ring then
+ * carries only the payload's position. All outgoing rings of a thread share one area, so memory grows with the number
+ * of threads and not of pairs, and a single busy pair can still use all of it.
+ *
+ * Only the sending thread allocates and frees. It takes the first free pages, so that the rest never become resident,
+ * and learns from each ring's head which pages the receiver has finished with.
+ */
+
+const pageBytes = 64 * 1024
+
+/** Consecutive pages that hold payloads of one ring. */
+export interface Extent {
+  readonly start: number
+  readonly end: number
+  /** The offset of the first unused byte. */
+  next: number
+  /** The ring's tail after the last frame that refers to these pages. */
+  sequence: number
+}
+
+export interface SpillingRing {
+  /** Whether the receiver has released all frames before `sequence`. */
+  isReleased(sequence: number): boolean
+}
+
+export class SpillArea {
+  readonly shared: SharedArrayBuffer
+  readonly payloadBytesMax: number
+  /** 1 for each page that belongs to an extent. */
+  readonly #taken: Uint8Array
+  /** The rings that have extents, with the oldest extent first. */
+  readonly #extents = new Map<SpillingRing, Extent[]>()
+
+  constructor (shared: SharedArrayBuffer) {
+    this.shared = shared
+    this.payloadBytesMax = shared.byteLength / 8
+    this.#taken = new Uint8Array(Math.floor(shared.byteLength / pageBytes))
+  }
+
+  /**
+   * Returns an extent of the ring with `bytes` unused, or undefined if the area is too full. The caller advances its
+   * `next` and `sequence` when it commits a payload, which it must do before the next call or not at all.
+   */
+  extentFor (ring: SpillingRing, bytes: number): Extent | undefined {
+    const last = this.#extents.get(ring)?.at(-1)
+    if (last !== undefined && last.next + bytes <= last.end) return last
+    this.#reclaim(ring)
+    const pages = Math.ceil(bytes / pageBytes)
+    const first = this.#findFree(pages)
+    if (first < 0) return undefined
+    this.#taken.fill(1, first, first + pages)
+    const start = first * pageBytes
+    const extent = { start, end: start + pages * pageBytes, next: start, sequence: 0 }
+    if (this.#extents.get(ring)?.push(extent) === undefined) this.#extents.set(ring, [extent])
+    return extent
+  }
+
+  /** Frees the pages of a ring whose receiver has exited. One that merely hangs might still read them. */
+  forget (ring: SpillingRing): void {
+    for (const extent of this.#extents.get(ring) ?? []) this.#free(extent)
+    this.#extents.delete(ring)
+  }
+
+  /** @param active  keeps its entry, because deleting and adding it each time would keep reallocating the map */
+  #reclaim (active: SpillingRing): void {
+    for (const [ring, extents] of this.#extents) {
+      while (extents.length > 0 && ring.isReleased(extents[0]!.sequence)) this.#free(extents.shift()!)
+      if (extents.length === 0 && ring !== active) this.#extents.delete(ring)
+    }
+  }
+
+  #free ({ start, end }: Extent): void {
+    this.#taken.fill(0, start / pageBytes, end / pageBytes)
+  }
+
+  /** Returns the first of `pages` consecutive free pages, or -1. */
+  #findFree (pages: number): number {
+    const taken = this.#taken
+    for (let page = 0, free = 0; page < taken.length; page++) {
+      free = taken[page] === 0 ? free + 1 : 0
+      if (free === pages) return page + 1 - pages
+    }
+    return -1
+  }
+}
