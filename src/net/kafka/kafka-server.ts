@@ -28,6 +28,7 @@ import type { MetadataCache } from '../gateway/metadata-cache.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { ClientConnections, type ConnectionOptions, type ConnectionParts } from './client-connections.ts'
 import type { FetchReader } from './fetch-reader.ts'
+import { isWork } from './moves/affinity.ts'
 import type { RequestContext, RequestOptions } from './request-context.ts'
 import { describeFeatures } from './requests/features.ts'
 import { routedApis, routes, type Guard, type Handler, type Routes } from './routes.ts'
@@ -185,7 +186,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
     const request = readRequest(frame, codec)
     session.login?.limitWait(request)
     const exchange = new Exchange(session, api, apiVersion, correlationId, this.gateway.now)
-    this.gateway.tally = session.affinity
+    const affinity = this.gateway.tally = isWork(api) ? session.affinity : undefined
     const isTaken = session.throttle?.select(header.clientId ?? '') === true
       ? handleWithQuotas(handler, exchange, request, this, end - start)
       : handler(exchange, request, this)
@@ -194,7 +195,7 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
       return false
     }
     session.begin(exchange)
-    const wanted = session.affinity?.choose(this.gateway.now)
+    const wanted = affinity?.choose(this.gateway.now)
     if (wanted !== undefined) this.connections.moves!.consider(session, wanted)
     if (api === apis.produce || api === apis.fetch) this.recordRequests++
     this.metrics.add(metrics.requests, 1, apiIndex(api.key))

@@ -1,10 +1,38 @@
 /** Watches to which threads one connection's requests go, and decides when the connection should move. */
 import type { ActorId } from '../../../base/domain/ids.ts'
+import type { AnyApi } from '../../../protocol/api.ts'
+import { apis } from '../../../protocol/apis.ts'
 import type { RequestTally } from '../../gateway/gateway.ts'
+
+/**
+ * The requests that a client repeats for as long as it works. The others set it up, keep it alive or inspect the
+ * broker. They often come in a burst, one for each partition, and all go to the controller or to one coordinator.
+ * Counting them would gather all clients on that thread, and their partitions would follow.
+ */
+const workApis: ReadonlySet<AnyApi> = new Set<AnyApi>([
+  apis.produce,
+  apis.fetch,
+  apis.offsetCommit,
+  apis.endTxn,
+  apis.orderedProduce,
+  apis.delayedProduce,
+  apis.delayedCancel,
+  apis.delayedReschedule,
+  apis.delayedRelease,
+  apis.halfPrepare,
+  apis.halfCommit,
+  apis.halfRollback,
+  apis.jobPut,
+  apis.jobReserve,
+  apis.jobFinish
+])
+
+/** Whether a request says anything about the thread on which its connection belongs. */
+export const isWork = (api: AnyApi): boolean => workApis.has(api)
 
 /** The number of client requests after which the tally is evaluated. */
 const windowRequests = 32
-/** A connection that takes longer to fill a window, such as one with only heartbeats, costs too little to move. */
+/** A connection that takes longer to fill a window, such as an idle consumer's, costs too little to move. */
 const windowMsMax = 10_000
 /** The lead that one thread needs over all others together, as a share of the window. 90% of the requests give it. */
 const leadMin = 0.8

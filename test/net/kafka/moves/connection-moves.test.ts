@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import t, { type Test } from 'tap'
 import { Operation } from '../../../../src/base/domain/acl.ts'
 import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
-import { metrics } from '../../../../src/base/metrics/metrics.ts'
+import { apiIndex, metrics } from '../../../../src/base/metrics/metrics.ts'
 import { nodeSockets } from '../../../../src/net/client-socket.ts'
 import { ffiProblem } from '../../../../src/linux/ffi.ts'
 import { nameSocket } from '../../../../src/linux/socket-copy.ts'
@@ -80,6 +80,28 @@ test('a busy connection moves by itself, and keeps its identity', async t => {
   t.equal(after!.connection.remote, before!.connection.remote)
   t.equal(pair.source.kafka.connections.count, 0)
   t.equal(pair.target.metrics.at(metrics.connectionsOpened), 0)
+})
+
+test('requests that set a client up or keep it alive neither move it nor hold it back', async t => {
+  const [pair, client] = await open(t)
+  const received = (): number =>
+    [apis.initProducerId, apis.heartbeat, apis.listOffsets]
+      .reduce((sum, { key }) => sum + pair.source.metrics.at(metrics.requests, apiIndex(key)), 0)
+  const bursts = [
+    requestFrame(apis.initProducerId, 1, { transactionalId: null, transactionTimeoutMs: 0 }),
+    requestFrame(apis.heartbeat, 1, { groupId: 'readers', generationId: 1, memberId: 'first' }),
+    requestFrame(apis.listOffsets, 1, { topics: [{ name: topic, partitions: [{ index: 0, timestamp: -1 }] }] })
+  ]
+  for (const frame of bursts) {
+    const before = received()
+    ;(await pair.source.connect(t)).socket.write(Buffer.concat(Array(32).fill(frame)))
+    await until(() => received() === before + 32)
+    t.equal(pair.attempts, 0)
+  }
+  for (let round = 0; round < 32; round++) {
+    await Promise.all([send(client, 1), client.call(apis.metadata, 1, { topics: [] })])
+  }
+  t.equal(pair.attempts, 1)
 })
 
 test('a request with acks=0 that is in flight keeps the connection, which resumes in place', async t => {
