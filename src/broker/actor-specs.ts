@@ -79,8 +79,8 @@ export interface ReactorInit {
   readonly replicationBuckets: SharedArrayBuffer
   /** Whether the main thread has found that io_uring may be used. */
   readonly batchesSends?: boolean
-  /** Set if connections move between threads; see net/kafka/moves/guests.ts. */
-  readonly guestTable?: SharedArrayBuffer | undefined
+  /** Whether connections move between threads. */
+  readonly movesConnections?: boolean
   readonly threads: number
   readonly logger: LoggerOptions
   readonly poolSize: number

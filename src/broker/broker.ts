@@ -33,7 +33,6 @@ import { Descriptors } from '../disk/descriptors.ts'
 import { advertisedAddresses, type ReservedListener, reserveListeners } from './listener-ports.ts'
 import { ConsoleProcess } from '../net/http/console/console-process.ts'
 import { newLocalSocket } from '../net/http/console/local-socket.ts'
-import { createGuestTable } from '../net/kafka/moves/guests.ts'
 import { batchedSendsProblem } from './batched-sends.ts'
 import { movesProblem } from './moves-problem.ts'
 import { placeActors } from './place-actors.ts'
@@ -403,7 +402,7 @@ function reactorInit (
     loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
     replicationBuckets: createBuckets(),
     batchesSends: batchedSendsProblem(config) === undefined,
-    guestTable: threads > 1 && movesProblem(config) === undefined ? createGuestTable(threads) : undefined,
+    movesConnections: threads > 1 && movesProblem(config) === undefined,
     threads,
     logger,
     poolSize: poolSize(),

@@ -10,13 +10,11 @@ import type { ReactorInit } from './actor-specs.ts'
 
 /** Returns undefined if connections stay on the thread that accepts them. */
 export function moveOptions (context: ThreadContext<ReactorInit>): MoveOptions | undefined {
-  const { init: { guestTable, listenerConfigs, metrics: words }, system, thread, threads, openPort } = context
-  if (guestTable === undefined || openPort === undefined) return undefined
+  const { init: { movesConnections, listenerConfigs, metrics: words }, system, thread, openPort } = context
+  if (movesConnections !== true || openPort === undefined) return undefined
   const [, ...rows] = metricRows(words)
   return {
     thread,
-    threads,
-    guestTable,
     listeners: listenerConfigs,
     threadOf: actor => threadOf(system.placement.lookup(actor)),
     utilizationOf: other => rows[other]!.at(metrics.loopUtilization),

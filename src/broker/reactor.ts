@@ -355,7 +355,8 @@ class Reactor {
     this.#kafka = new KafkaServer({
       broker: init.broker,
       limits: { requestBytesMax: config.maxRequestBytes, unsentBytesMax },
-      connectionsMax: Math.ceil(config.maxConnections / threads),
+      connectionsMax: config.maxConnections,
+      elsewhere: metric => this.#total(metric) - this.#metrics.at(metric),
       surplusMax: this.#keptOpenMax,
       descriptorShortage: descriptor => this.#ports.descriptors?.shortageAt(descriptor),
       idleMs: config.connectionIdleTimeoutMs,

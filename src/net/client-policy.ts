@@ -18,7 +18,7 @@ export function rejectionOf (
   handle: unknown,
   count: number,
   { connectionsMax, descriptorShortage }: ConnectionCapacity,
-  scope = 'on this thread'
+  scope = 'on this broker'
 ): string | undefined {
   if (count >= connectionsMax) return `max_connections is reached: ${connectionsMax} ${scope}`
   const { fd } = handle as { readonly fd?: number }

@@ -2,6 +2,7 @@
 import t, { type Test } from 'tap'
 import type { Broker, BrokerOptions } from '../../src/index.ts'
 import { ffiProblem } from '../../src/linux/ffi.ts'
+import { apiVersions } from '../../src/protocol/apis/api-versions.ts'
 import { until } from '../until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import type { RawClient } from './raw-client.ts'
@@ -54,4 +55,15 @@ t.test('with portable I/O, they stay', async t => {
   await load(clients)
   await load(clients)
   t.strictSame(await values(broker, 'connection_moves_total'), [0])
+})
+
+t.test('one thread may serve all of max_connections', async t => {
+  const options = { dataDir: await temporaryFolder(t), threads: 2, threadAddresses: true, maxConnections: 4 }
+  const broker = await openBroker(t, options)
+  const greet = async (thread: number): Promise<unknown> => {
+    const client = await openClient(t, { ...broker, address: `127.0.0.1:${broker.threadPorts[thread]}` })
+    return await client.call(apiVersions, 0, {})
+  }
+  for (let count = 0; count < options.maxConnections; count++) await t.resolves(greet(1))
+  await t.rejects(greet(0), 'the other thread then takes none')
 })

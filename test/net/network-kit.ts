@@ -184,6 +184,7 @@ export class NetworkKit {
         broker: { nodeId: ownNode, clusterId: 'c', host: '127.0.0.1', port: 1 },
         limits: { requestBytesMax: 32 << 20, unsentBytesMax: 16 << 20 },
         connectionsMax: 1000,
+        elsewhere: () => 0,
         surplusMax: 2,
         idleMs: 600_000,
         requestMemoryBytes: 32 << 20,

@@ -165,6 +165,7 @@ export const metrics = {
   connectionsOpened: counter('connections_opened_total', 'Connections accepted'),
   connectionMoves: counter('connection_moves_total', 'Connections moved to another thread'),
   connectionsRefused: counter('connections_refused_total', 'Connections closed at once because there were too many'),
+  surplusConnections: gauge('surplus_connections', 'Open connections beyond a limit, which are kept for HTTP'),
   tlsHandshakes: counter('tls_handshakes_total', 'TLS connections accepted from clients and brokers'),
   tlsRejections: counter('tls_rejections_total', 'Connections closed because of plaintext or a failed TLS handshake'),
   loginsUnavailable: gauge('logins_unavailable', 'Ways to log in that admit nobody, counted for each listener'),

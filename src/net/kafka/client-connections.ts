@@ -1,7 +1,7 @@
 /** The Kafka connections of one thread. Enforces the connection limit, closes idle connections and counts traffic. */
 import type { ListenerConfig } from '../../base/config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { type Metric, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'
 import { type ConnectionCapacity, idleReason, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
 import { type ClientSockets, nodeSockets } from '../client-socket.ts'
@@ -24,7 +24,10 @@ const joinedBytesMax = 16 * 1024
 /** A client that sends nothing for this long in the middle of a frame is disconnected. */
 const midFrameMsMax = 60_000
 
+/** `connectionsMax` holds for all threads together, because all clients may need the same thread. */
 export interface ConnectionOptions extends ConnectionCapacity {
+  /** Returns the sum of a gauge over the other threads. */
+  readonly elsewhere: (metric: Metric) => number
   readonly limits: ConnectionLimits
   /** How many connections above `connectionsMax` are kept open for HTTP. */
   readonly surplusMax: number
@@ -75,8 +78,6 @@ export class ClientConnections {
       gateway: parts.gateway,
       sockets: parts.sockets ?? nodeSockets,
       metrics: parts.metrics,
-      connectionsMax: options.connectionsMax,
-      connectionCount: () => this.count,
       adopt: (handle, parcel) => this.#adopt(handle, parcel)
     })
   }
@@ -109,12 +110,7 @@ export class ClientConnections {
     now: number,
     thread: ThreadAddresses | undefined
   ): void {
-    const count = this.#sessions.size - this.#surplus.count + (this.moves?.balance ?? 0)
-    let shortage = rejectionOf(handle, count, this.#options)
-    // Closing a stranger frees a place, but this connection's descriptor may still be a reserved one.
-    if (shortage !== undefined && this.#parts.logins?.makeRoom() === true) {
-      shortage = rejectionOf(handle, 0, this.#options)
-    }
+    const shortage = this.#findPlace(handle)
     const admitted = shortage ?? this.#parts.gateway.quotas?.open(remote, () => session.connection.resume())
     const rejection = typeof admitted === 'string' ? admitted : undefined
     const session = this.#open(rejection === undefined ? this.#host : this.#surplus, handle, remote, listener)
@@ -124,6 +120,18 @@ export class ClientConnections {
     const { isTls, delegated } = session.connection.channel
     if (rejection !== undefined) this.#surplus.add(session, rejection, now)
     else if (thread === undefined && !isTls && delegated === undefined) this.moves?.watch(session)
+  }
+
+  /** Returns why there is no place for a new connection. Threads that accept at once may each take the last one. */
+  #findPlace (handle: unknown): string | undefined {
+    const { elsewhere } = this.#options
+    const others = elsewhere(metrics.connections) - elsewhere(metrics.surplusConnections)
+    const count = this.count - this.#surplus.count + others
+    if (rejectionOf(handle, count, this.#options) === undefined) return undefined
+    // Closing a stranger frees a place, but this connection's descriptor may still be a reserved one.
+    if (this.#parts.logins?.makeRoom() === true) return rejectionOf(handle, 0, this.#options)
+    // This thread cannot close the strangers of others, and they must not keep its clients out.
+    return rejectionOf(handle, count - elsewhere(metrics.pendingLogins), this.#options)
   }
 
   isSurplus (session: Session): boolean {

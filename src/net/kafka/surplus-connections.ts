@@ -50,6 +50,7 @@ export class SurplusConnections implements SessionHost {
       this.#unlogged = 0
     }
     this.#waiting.add(session)
+    row.set(metrics.surplusConnections, this.count)
     const [oldest] = this.#waiting
     if (this.count > countMax) oldest!.connection.destroy('')
   }
@@ -71,6 +72,7 @@ export class SurplusConnections implements SessionHost {
   handleClosed (session: Session): void {
     this.#waiting.delete(session)
     this.#served.delete(session)
+    this.#options.metrics.set(metrics.surplusConnections, this.count)
     this.#options.host.handleClosed(session)
   }
 

@@ -22,7 +22,6 @@ import type { Gateway } from '../../gateway/gateway.ts'
 import { handleOf, type RawHandle } from '../../raw-handle.ts'
 import type { Session } from '../session.ts'
 import { Affinity, type Itinerary, itineraryFrom } from './affinity.ts'
-import { Guests } from './guests.ts'
 import { type MovedSession, saveSession } from './moved-session.ts'
 import { type LoadSample, ThreadLoad } from './thread-load.ts'
 
@@ -31,8 +30,6 @@ const reserveMsMax = 1000
 /** The time that the requests in flight have to complete. Later requests wait, so this bounds their delay. */
 const settleMsMax = 250
 const departuresMax = 32
-/** A thread takes connections only while it serves less than this part of its share of `max_connections`. */
-const connectionsShareMax = 0.8
 
 /** The subset of Node's `MessagePort` that a move uses. Closing either end closes both. */
 export interface MovePort {
@@ -43,9 +40,6 @@ export interface MovePort {
 
 export interface MoveOptions {
   readonly thread: number
-  readonly threads: number
-  /** See guests.ts. */
-  readonly guestTable: SharedArrayBuffer
   readonly listeners: readonly ListenerConfig[]
   threadOf(actor: ActorId): number
   utilizationOf(thread: number): number
@@ -71,8 +65,6 @@ export interface MoveParts {
   readonly gateway: Gateway
   readonly sockets: ClientSockets
   readonly metrics: MetricRow
-  readonly connectionsMax: number
-  connectionCount(): number
   /** Starts the session of a connection that has arrived. */
   adopt(handle: RawHandle, parcel: Parcel): void
 }
@@ -80,41 +72,35 @@ export interface MoveParts {
 export class ConnectionMoves {
   readonly #options: MoveOptions
   readonly #parts: MoveParts
-  readonly #guests: Guests
   readonly #load: ThreadLoad
   /** The functions that end the moves from this thread. */
   readonly #departures = new Map<Session, () => void>()
   readonly #reservations = new Set<MovePort>()
+  /** The number of connections here that another thread has accepted. */
+  #guests = 0
   #isStopped = false
 
   constructor (options: MoveOptions, parts: MoveParts) {
     this.#options = options
     this.#parts = parts
-    this.#guests = new Guests(options.guestTable, options.thread, options.threads)
     this.#load = new ThreadLoad(options.idleCores)
-  }
-
-  /** The number to add to this thread's connections to get those that count towards its `max_connections`. */
-  get balance (): number {
-    return this.#guests.away - this.#guests.count
   }
 
   /** Call it once a second. */
   measure (sample: LoadSample): void {
-    this.#load.measure(sample, this.#guests.count)
+    this.#load.measure(sample, this.#guests)
     this.#parts.metrics.set(metrics.overloaded, Number(this.#load.isOverloaded))
   }
 
   /** Lets a session move from now on. @param itinerary  set if the session comes from another thread */
   watch (session: Session, itinerary: Itinerary = itineraryFrom(this.#options.thread)): void {
     session.affinity = new Affinity(itinerary, this.#options.threadOf, this.#parts.gateway.now)
-    this.#guests.change(itinerary.home, 1)
+    if (itinerary.home !== this.#options.thread) this.#guests++
   }
 
   closed (session: Session): void {
     this.#departures.get(session)?.()
-    // After a stop, the row of the table may already belong to the next incarnation of the network actor.
-    if (session.affinity !== undefined && !this.#isStopped) this.#guests.change(session.affinity.itinerary.home, -1)
+    if (session.affinity !== undefined && session.affinity.itinerary.home !== this.#options.thread) this.#guests--
   }
 
   /** Ends all moves, and begins no more. Connections that have not left stay here. */
@@ -180,11 +166,8 @@ export class ConnectionMoves {
 
   /** Answers another thread that wants to send a connection through this port. */
   reserve (port: MovePort): void {
-    const { gateway, connectionsMax, connectionCount } = this.#parts
-    const isReady = !this.#isStopped && gateway.isReady && gateway.logins?.isReady !== false
-    if (!isReady || connectionCount() + this.#reservations.size >= connectionsShareMax * connectionsMax) {
-      return port.close()
-    }
+    const { gateway } = this.#parts
+    if (this.#isStopped || !gateway.isReady || gateway.logins?.isReady === false) return port.close()
     this.#reservations.add(port)
     port.once('close', () => this.#reservations.delete(port))
     port.once('message', (name: object) => {

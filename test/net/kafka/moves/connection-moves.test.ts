@@ -247,22 +247,33 @@ test('a connection outlives a source that stops once it has left', async t => {
   t.strictSame(pair.appends.at(-1), [1, 1])
 })
 
-test('a moved connection counts towards the limit of the thread that accepted it', async t => {
-  const [pair] = await open(t, { connectionsMax: 1 })
+test('a moved connection counts once towards the limit of all threads', async t => {
+  const [pair] = await open(t, { connectionsMax: 2 })
   await moveNow(pair)
-  await t.rejects(send(await pair.source.connect(t), 1), /closed/)
-  t.equal((await send(await pair.target.connect(t), 2)).errorCode, 0)
+  await until(() => pair.source.kafka.connections.count === 0)
+  t.equal((await send(await pair.target.connect(t), 1)).errorCode, 0)
+  for (const thread of [pair.source, pair.target]) await t.rejects(send(await thread.connect(t), 2), /closed/)
   await pair.target.crash()
-  t.equal((await send(await pair.source.connect(t), 3)).errorCode, 0, 'the guests of a crashed thread are gone')
+  await until(() => pair.target.metrics.at(metrics.connections) === 0)
+  t.equal((await send(await pair.source.connect(t), 3)).errorCode, 0, 'the connections of a crashed thread are gone')
 })
 
-test('a thread that is nearly full takes no connection', async t => {
-  const [pair, client] = await open(t, { connectionsMax: 5 })
-  for (let i = 0; i < 4; i++) await send(await pair.target.connect(t), 1)
-  pair.move()
-  await until(() => pair.endedAttempts === 1)
-  await send(client, 2)
-  t.strictSame([pair.moves, pair.appends.at(-1)], [0, [0, 2]])
+test('the surplus connections of another thread take no place', async t => {
+  const [pair, client] = await open(t, { connectionsMax: 1 })
+  await pair.target.connect(t)
+  await until(() => pair.target.kafka.connections.count === 1)
+  client.close()
+  await until(() => pair.source.kafka.connections.count === 0)
+  t.equal((await send(await pair.source.connect(t), 1)).errorCode, 0)
+})
+
+test('connections that have not logged in on another thread keep no client out', async t => {
+  const [pair] = await open(t, { connectionsMax: 2, isSecured: true })
+  await pair.target.connect(t)
+  await until(() => pair.target.kafka.connections.count === 1)
+  const client = await pair.source.connect(t)
+  await logIn(client, mechanism, 'alice', 'secret')
+  t.equal((await send(client, 1)).errorCode, 0)
 })
 
 test('the login and its expiry move along, and the target watches the user', async t => {

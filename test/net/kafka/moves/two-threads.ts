@@ -2,7 +2,7 @@
 import type { Test } from 'tap'
 import { systemClock } from '../../../../src/base/clock.ts'
 import type { ListenerConfig } from '../../../../src/base/config/listeners.ts'
-import { metrics } from '../../../../src/base/metrics/metrics.ts'
+import { type Metric, metrics } from '../../../../src/base/metrics/metrics.ts'
 import { loginOpener } from '../../../../src/broker/open-logins.ts'
 import type { ReactorSecurity } from '../../../../src/broker/reactor-security.ts'
 import { brokerConfig } from '../../../../src/base/config/config.ts'
@@ -11,7 +11,6 @@ import { Quotas } from '../../../../src/net/gateway/quotas.ts'
 import { Rights } from '../../../../src/net/gateway/rights.ts'
 import { SecurityCache } from '../../../../src/net/gateway/security-cache.ts'
 import type { MovePort } from '../../../../src/net/kafka/moves/connection-moves.ts'
-import { createGuestTable } from '../../../../src/net/kafka/moves/guests.ts'
 import { guard } from '../../../../src/net/kafka/rights/rules.ts'
 import type { Session } from '../../../../src/net/kafka/session.ts'
 import { createSharedSlots } from '../../../../src/runtime/shared-slots.ts'
@@ -45,15 +44,12 @@ export class TwoThreads {
 
   static async open (t: Test, { connectionsMax = 100, isSecured = false }: TwoThreadsOptions = {}) {
     const pair = new TwoThreads()
-    const guestTable = createGuestTable(2)
     const listener: ListenerConfig = isSecured
       ? { ...plainListener, login: 'required', mechanisms: ['SCRAM-SHA-256'] }
       : plainListener
     const open = async (thread: number): Promise<NetworkKit> => {
       const moves = {
         thread,
-        threads: 2,
-        guestTable,
         listeners: [listener],
         threadOf: () => 1,
         utilizationOf: () => 0,
@@ -64,7 +60,8 @@ export class TwoThreads {
         openPort: (to: number) => pair.#openPort(to)
       }
       const security = isSecured ? { security: securityOf(listener) } : {}
-      const network = { moves, connectionsMax }
+      const elsewhere = (metric: Metric): number => (thread === 0 ? pair.target : pair.source).metrics.at(metric)
+      const network = { moves, connectionsMax, elsewhere }
       const kit = await NetworkKit.open(t, { react: pair.#reactOn(thread), listener, network, ...security })
       await until(() => kit.kafka.gateway.isReady)
       return kit
