@@ -156,7 +156,7 @@ function headerFault (bytes: Uint8Array, at: number, end: number): BatchFault {
 /**
  * Checks that `bytes[at, end)` is exactly one valid batch, without parsing its records.
  *
- * Cost: one view and the checksum, about 0.2 ns a byte.
+ * Cost: one view and the checksum, 0.1 to 0.2 ns a byte.
  */
 export function validateBatch (bytes: Uint8Array, at: number, end: number): BatchFault {
   if (at === end) return BatchFault.notOne

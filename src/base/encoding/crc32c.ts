@@ -1,13 +1,17 @@
 /** CRC-32C (Castagnoli), the checksum of record batches and of RingMQ's own small files. */
 import type * as Native from '@node-rs/crc32'
 import { loadPackage } from '../load-package.ts'
-
-type Checksum = (bytes: Uint8Array, previous: number) => number
+import { type Checksum, foldingCrc32c } from './crc32c-folding.ts'
 
 /** The polynomial with its bits reversed. */
 const polynomial = 0x82f63b78
 
+/** Below this size, folding costs more than it saves. */
+const foldedBytesMin = 6 * 1024
+
 const checksum = nativeCrc32c() ?? portableCrc32c()
+/** Compiled on first use, because many threads never see a long input. */
+let longChecksum: Checksum | undefined
 
 /**
  * Returns the CRC-32C of `bytes` as a uint32.
@@ -15,7 +19,17 @@ const checksum = nativeCrc32c() ?? portableCrc32c()
  * @param previous  the checksum of the preceding bytes, to compute a checksum incrementally
  */
 export function crc32c (bytes: Uint8Array, previous = 0): number {
-  return checksum(bytes, previous)
+  if (bytes.length < foldedBytesMin) return checksum(bytes, previous)
+  longChecksum ??= foldingIfPossible()
+  return longChecksum(bytes, previous)
+}
+
+function foldingIfPossible (): Checksum {
+  try {
+    return foldingCrc32c(checksum)
+  } catch {
+    return checksum
+  }
 }
 
 /** Returns the native implementation, or undefined if its package is not installed, as with a bundled client. */
