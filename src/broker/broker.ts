@@ -49,6 +49,7 @@ import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import { exposureWarning } from './log-lines/exposure.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import type { MainRequest } from './main-request.ts'
+import type { SharedScans } from './shared-scans.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
 import { createSharedSlots } from '../runtime/shared-slots.ts'
 import { Supervisor } from '../runtime/supervisor.ts'
@@ -202,10 +203,14 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     securityFiles: (await securityFiles).current
   }))
   const removal = Promise.withResolvers<string>()
-  const onRequest = async (request: MainRequest): Promise<void> => {
-    if (request.kind === 'mark-journal-use') await (await place).directory!.markJournalUse()
-    else if (request.isServing) removal.resolve(request.reason)
-    else hooks.onStartNews?.(request.reason)
+  let scans: SharedScans | undefined
+  const onRequest = async (request: MainRequest): Promise<unknown> => {
+    if (request.kind === 'mark-journal-use') return await (await place).directory!.markJournalUse()
+    if (request.kind === 'report-removal') {
+      return request.isServing ? removal.resolve(request.reason) : hooks.onStartNews?.(request.reason)
+    }
+    const { SharedScans } = await import('./shared-scans.ts')
+    return await (scans ??= new SharedScans(config.dataDir, threads)).run(request)
   }
   try {
     const local = inMemory ? await startHere(await init, clock) : undefined
@@ -265,6 +270,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
           await discovery.close()
           hooks.onStopProgress?.()
           const clean = await runtime.close()
+          await scans?.close()
           await consoleProcess?.close()
           await directory?.close(clean)
           const tookMs = Math.round(systemClock.monotonicMs() - stopMs)
@@ -300,6 +306,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     return running
   } catch (error) {
     stopped.abort(error)
+    await scans?.close()
     await consoleProcess?.close()
     // Without a log file, the caller prints the error on the same terminal, so it is not logged twice.
     if (logging.file !== undefined) {

@@ -51,7 +51,7 @@ export interface ReactorPorts {
   readonly zones?: ZoneTable | undefined
   readonly random: RandomSource
   readonly disk: Disk
-  /** Whether other threads see the same disk, so that large scans can be offloaded to them. */
+  /** Whether other threads see the same disk, so that compaction can be offloaded to them. */
   readonly diskIsShared: boolean
   /** Undefined if file descriptors are unlimited. */
   readonly descriptors?: Descriptors

@@ -180,9 +180,10 @@ class Reactor {
       filesMax: this.#keptOpenMax,
       bufferBytesMax: Math.floor(config.performanceReadCacheBytes / threads)
     })
+    const { askMain } = context
     this.#scans = new Scans({
       disk,
-      offloads: ports.diskIsShared,
+      offload: askMain && (async request => await askMain({ kind: 'scan-segment', request } satisfies MainRequest)),
       every: ports.every,
       logger: this.#logger,
       onDamage: () => this.#metrics.add(metrics.damagedSegments)
@@ -195,7 +196,6 @@ class Reactor {
       bytesPerSecond: config.logCleanerThrottleBytes === -1 ? Infinity : config.logCleanerThrottleBytes
     })
     const featureLevel = (): number => this.#gateway?.metadata.cluster.featureLevel ?? 0
-    const { askMain } = context
     this.#journals = config.dataDir === 'memory' ? undefined : new ThreadJournals({
       disk,
       dataDir: config.dataDir,
@@ -205,6 +205,7 @@ class Reactor {
       random: ports.random,
       isAllowed: () => featureLevel() >= journalLevel,
       markUse: askMain && (async () => await askMain({ kind: 'mark-journal-use' } satisfies MainRequest)),
+      findGroups: askMain && (async ticket => await askMain({ kind: 'find-groups', ticket } satisfies MainRequest)),
       onRecord: groups => {
         this.#metrics.add(metrics.journalWrites)
         this.#metrics.add(metrics.journalGroups, groups)

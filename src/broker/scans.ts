@@ -1,17 +1,15 @@
 /**
  * Runs the segment scans of one reactor thread: those of recovery, and the slow scrub of closed segments that finds
- * damage while there may still be a backup. Large scans run on another thread, which the first of them starts.
+ * damage while there may still be a backup. Large scans run on other threads; see shared-scans.ts.
  */
 import type { Logger } from '../base/logging/logger.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { Log } from '../log/log.ts'
 import { scanFile, type Scan } from '../log/scan.ts'
 import { Scrubber } from '../log/scrub.ts'
-import type { Offload } from '../runtime/offload.ts'
 
 /** Smaller scans run on this thread, because they take less time than handing them over. */
 const offloadBytesMin = 4 << 20
-const offloadLimits = { threadsMax: 1, queueMax: 100_000 }
 /** The scrub reads 8 MiB per step, which at this interval is under 1 MB/s for all partitions of the thread. */
 const scrubStepMs = 10_000
 
@@ -23,30 +21,29 @@ interface Scrubbed {
 
 export class Scans {
   readonly #disk: Disk
-  readonly #offloads: boolean
+  readonly #offload: Scan | undefined
   readonly #logger: Logger
   readonly #onDamage: () => void
-  #pool: Offload | undefined
   /** The logs to scrub, with the next one first. */
   readonly #scrubbed: Scrubbed[] = []
   readonly #endRounds: () => void
   #stepping: Promise<void> | undefined
 
   /**
-   * @param offloads  whether another thread sees the same disk
-   * @param every     calls back every `periodMs`, until the returned function is called
+   * @param offload  runs a scan on another thread; undefined if there is none
+   * @param every    calls back every `periodMs`, until the returned function is called
    */
   constructor (
     options: {
       disk: Disk
-      offloads: boolean
+      offload: Scan | undefined
       every: (periodMs: number, callback: () => void) => () => void
       logger: Logger
       onDamage: () => void
     }
   ) {
     this.#disk = options.disk
-    this.#offloads = options.offloads
+    this.#offload = options.offload
     this.#logger = options.logger
     this.#onDamage = options.onDamage
     this.#endRounds = options.every(scrubStepMs, () => {
@@ -56,14 +53,8 @@ export class Scans {
 
   readonly scan: Scan = async request => {
     const bytes = Math.min(request.toPosition, request.stopPosition ?? Infinity) - request.fromPosition
-    if (!this.#offloads || bytes < offloadBytesMin) return await scanFile(this.#disk, request)
-    // The import is repeated each time, so that a failure for lack of file descriptors is not kept.
-    const { Offload } = await import('../runtime/offload.ts')
-    return await (this.#pool ??= new Offload(offloadLimits)).run(
-      new URL(`./scan-job${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url),
-      'scan',
-      request
-    )
+    if (this.#offload === undefined || bytes < offloadBytesMin) return await scanFile(this.#disk, request)
+    return await this.#offload(request)
   }
 
   /** Scrubs the log's closed segments, round after round, until {@link remove}. */
@@ -79,7 +70,6 @@ export class Scans {
   async close (): Promise<void> {
     this.#endRounds()
     await this.#stepping
-    await this.#pool?.close()
   }
 
   /** Scans the next range of the first log that has one. A log whose round is over moves to the end of the queue. */

@@ -57,7 +57,7 @@ export interface ThreadContext<Init = unknown> {
    * Has the code that started the threads do something, and waits for it. It is called from effects. Absent if the
    * runtime has no worker threads.
    */
-  readonly askMain?: (request: object) => Promise<void>
+  readonly askMain?: <Result = void>(request: object) => Promise<Result>
 }
 
 export interface RunningProgram {

@@ -57,7 +57,7 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
       remove: async name => await within(init.placeMs, remote.remove(name)),
       move: async (name, thread) => await within(init.placeMs, remote.move(name, thread))
     },
-    askMain: async request => await within(init.placeMs, remote.askMain(request)),
+    askMain: async <Result>(request: object) => await within(init.placeMs, remote.askMain(request)) as Result,
     openPort: thread => {
       const { port1, port2 } = new MessageChannel()
       remote.passPort(transferred(port2), thread).catch(() => port1.close())

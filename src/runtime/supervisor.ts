@@ -79,7 +79,7 @@ export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
   readonly resourceLimits?: ResourceLimits
   readonly onEvent?: OnRuntimeEvent
   /** Serves the threads' calls of `ThreadContext.askMain`. */
-  onRequest?(request: object): Promise<void>
+  onRequest?(request: object): Promise<unknown>
 }
 
 /** The supervisor's record of an actor. */
@@ -277,8 +277,8 @@ export class Supervisor implements SupervisorControl {
     })
   }
 
-  async askMain (request: object): Promise<void> {
-    await this.#options.onRequest?.(request)
+  async askMain (request: object): Promise<unknown> {
+    return await this.#options.onRequest?.(request)
   }
 
   // ---- Starting threads

@@ -23,7 +23,7 @@ export const transferred = (port: MessagePort): MessagePort => Comlink.transfer(
 export interface SupervisorControl extends Placer {
   /** Passes a port to the program of a thread, or closes it if that fails. */
   passPort(port: MessagePort, thread: ThreadIndex): Promise<void>
-  askMain(request: object): Promise<void>
+  askMain(request: object): Promise<unknown>
 }
 
 /** The data that a thread receives at startup. */

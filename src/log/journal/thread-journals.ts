@@ -8,6 +8,7 @@ import { markJournalUse } from '../../disk/data-directory.ts'
 import type { Disk } from '../../disk/disk.ts'
 import type { LogDamage } from '../recovery.ts'
 import { filesMax, journalIdOf, type JournalOwner, listJournals, ownerOf } from './journal-format.ts'
+import { type FindGroups, JournalIndexes } from './journal-indexes.ts'
 import { removeJournal, unnamedJournals } from './journal-removal.ts'
 import { JournalReplay } from './journal-replay.ts'
 import { Journal } from './journal.ts'
@@ -39,6 +40,8 @@ export interface ThreadJournalsOptions extends JournalOwner {
   readonly isAllowed: () => boolean
   /** Has the thread that opened the data folder call {@link markJournalUse}. Undefined on that thread. */
   readonly markUse?: (() => Promise<void>) | undefined
+  /** Asks the indexes that all threads share. By default this thread scans the journals itself. */
+  readonly findGroups?: FindGroups | undefined
   /** Reports each durable record with its number of groups. */
   readonly onRecord: (groups: number) => void
   readonly onFailure: (error: unknown) => void
@@ -47,6 +50,7 @@ export interface ThreadJournalsOptions extends JournalOwner {
 export class ThreadJournals {
   readonly #options: ThreadJournalsOptions
   readonly #folder: string
+  readonly #indexes: JournalIndexes
   readonly #replay: JournalReplay
   /** It is replaced only after it has ended and all its tickets are gone. */
   #journal: Journal | undefined
@@ -63,7 +67,8 @@ export class ThreadJournals {
   constructor (options: ThreadJournalsOptions) {
     this.#options = options
     this.#folder = join(options.dataDir, 'meta')
-    this.#replay = new JournalReplay(options.disk, this.#folder)
+    this.#indexes = new JournalIndexes(options.disk, this.#folder)
+    this.#replay = new JournalReplay(options.disk, this.#folder, options.findGroups ?? this.#indexes.find)
   }
 
   /** See {@link JournalReplay.replay}. */
@@ -99,7 +104,7 @@ export class ThreadJournals {
   tick (): void {
     if (++this.#ticks % journalPace.idleTicks === 0) {
       if (this.#journal?.isOpen === true) this.#journal.syncIdle()
-      this.#replay.forgetUnused()
+      this.#indexes.forgetUnused()
     }
     if (this.#journal?.isOpen === true && ++this.#journal.unusedTicks > journalPace.unusedTicks) this.#journal.end()
     if (this.#work !== undefined) return
