@@ -3,7 +3,9 @@ import t, { type Test } from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
 import { readChecked, writeChecked } from '../../src/disk/checked-file.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
+import type { Disk } from '../../src/disk/disk.ts'
 import { RecordBuilder, recordsOf } from '../../src/log/journal/journal-format.ts'
+import { type FindGroups, JournalIndexes } from '../../src/log/journal/journal-indexes.ts'
 import { journalPace, ThreadJournals } from '../../src/log/journal/thread-journals.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { adjust } from '../sim/undo.ts'
@@ -36,7 +38,7 @@ class Folder {
     return await DataDirectory.open({ path: '/d', disk: this.disk, random: seededRandom(1), lock: false })
   }
 
-  start (): void {
+  start (findGroups?: FindGroups): void {
     this.journals = new ThreadJournals({
       disk: this.disk,
       dataDir: '/d',
@@ -44,6 +46,7 @@ class Folder {
       thread: 0,
       threads: 1,
       random: seededRandom(this.#run),
+      findGroups,
       isAllowed: () => this.isAllowed,
       onRecord: groups => this.records.push(groups),
       onFailure: () => {}
@@ -82,6 +85,27 @@ class Folder {
     return [...this.disk.sizes.keys()].filter(path => path.includes(part)).sort()
   }
 }
+
+t.test('logs that reopen on different threads share one scan of their journal', async t => {
+  const folder = await Folder.open(t)
+  await folder.write(40)
+  folder.losePower()
+  const { disk } = folder
+  const scanned: string[] = []
+  const watched = {
+    list: async path => await disk.list(path),
+    open: async (path, mode) => {
+      scanned.push(path)
+      return await disk.open(path, mode)
+    }
+  } as Disk
+  const indexes = new JournalIndexes(watched, '/d/meta')
+  for (let index = 0; index < 4; index++) {
+    folder.start(indexes.find)
+    t.equal((await folder.openLog(index)).log.durableEndOffset, 40)
+  }
+  t.same(scanned.sort(), folder.files('journal-'))
+})
 
 t.test('logs that sync together share one synced write, and a clean stop leaves no journal', async t => {
   const folder = await Folder.open(t)
