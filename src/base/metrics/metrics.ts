@@ -376,7 +376,8 @@ export const metrics = {
   transactionsOpen: gauge('transactions_open', 'Open transactions that this broker coordinates'),
   transactionsOldestSeconds: gauge(
     'transactions_oldest_seconds',
-    'Age of the oldest open transaction that this broker coordinates'
+    'Age of the oldest open transaction that this broker coordinates',
+    { isMax: true }
   ),
   transactionsHanging: gauge(
     'transactions_hanging',

@@ -24,6 +24,8 @@ t.test('the page sums threads and shows them', async t => {
   second.add(metrics.requests, 1, apiIndex(10026))
   first.set(metrics.connections, 2)
   second.set(metrics.connections, 5)
+  first.set(metrics.transactionsOldestSeconds, 20)
+  second.set(metrics.transactionsOldestSeconds, 30)
   first.observe(metrics.groupCommitBytes, 2000)
   second.observe(metrics.groupCommitBytes, 5000000)
   const { text, contentType } = await metricsPage(
@@ -46,6 +48,7 @@ t.test('the page sums threads and shows them', async t => {
     'ringmq_topic_appended_records_total{topic="orders"} 1',
     'ringmq_topic_log_bytes{topic="orders"} 9',
     'ringmq_connections 7',
+    'ringmq_transactions_oldest_seconds 30',
     'ringmq_thread_connections{thread="main"} 0',
     'ringmq_thread_connections{thread="1"} 5',
     '# TYPE ringmq_group_commit_bytes histogram',
