@@ -1,4 +1,5 @@
 /** The inside of a reactor thread. It is separate from thread.ts, so that the main thread loads no actor system. */
+import { flushCompileCache } from 'node:module'
 import { getHeapStatistics } from 'node:v8'
 import { MessageChannel, resourceLimits, type MessagePort } from 'node:worker_threads'
 import { ActorSystem } from './actor-system.ts'
@@ -23,6 +24,8 @@ import { beatWord, closedWord, taskIdWord, utilizationWord } from './thread-word
 export async function serveThread (data: unknown, port: MessagePort): Promise<void> {
   const { placer, ...init } = data as WorkerData
   const { program } = await import(init.program) as { program: Program }
+  // The threads that start later then need not compile the same modules.
+  flushCompileCache()
   const remote = remoteOf<SupervisorControl>(placer)
   placer.unref()
   let opening: Promise<RunningProgram> | undefined
@@ -44,9 +47,13 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
     },
     onTurnEnd: now => guard.check(now)
   })
-  startBeat(new Int32Array(init.words), init.beatMs, () => {
+  const rest = new FirstRest(() => {
     collectStartGarbage()
     running?.rested?.()
+  })
+  startBeat(new Int32Array(init.words), init.beatMs, utilization => {
+    // A thread that waits for the others to load has most of its start ahead of it.
+    if (running !== undefined) rest.passed(init.beatMs, utilization)
   })
   const context: Omit<ThreadContext, 'init'> = {
     system,
@@ -130,16 +137,15 @@ export function factoryOf (program: RunningProgram, spec: ActorSpec): Parameters
 }
 
 /** The beat runs on the event loop itself, so it stops when the loop does. */
-function startBeat (words: Int32Array, beatMs: number, onFirstRest: () => void): void {
+function startBeat (words: Int32Array, beatMs: number, onBeat: (utilization: number) => void): void {
   let last = performance.eventLoopUtilization()
-  const rest = new FirstRest(onFirstRest)
   const beat = (): void => {
     Atomics.add(words, beatWord, 1)
     const now = performance.eventLoopUtilization()
     const { utilization } = performance.eventLoopUtilization(now, last)
     last = now
     Atomics.store(words, utilizationWord, Math.round(utilization * 1000))
-    rest.passed(beatMs, utilization)
+    onBeat(utilization)
   }
   Atomics.store(words, taskIdWord, ownTaskId())
   beat()

@@ -6,6 +6,7 @@
  * replaced only after its worker has exited, because until then one of its writes may still land. New rings then
  * replace the old ones at both ends, a new worker starts, and the thread's actors restart on it.
  */
+import { availableParallelism } from 'node:os'
 import type { MessagePort, ResourceLimits } from 'node:worker_threads'
 import { backOffMs } from '../base/back-off.ts'
 import { systemClock } from '../base/clock.ts'
@@ -39,7 +40,12 @@ export const supervisorDefaults = {
    * stuck.
    */
   terminateMs: 5000,
-  /** The timeout for opening the program on a thread. */
+  /**
+   * How many threads load the program at a time. More than one for each core would all be late together, and would each
+   * compile what they can otherwise take from the compile cache.
+   */
+  loadingMax: Math.max(2, availableParallelism()),
+  /** The timeout for loading the program on a thread, and again for opening it. */
   openMs: 60_000,
   /** The timeout for starting an actor, which may read a whole log first. */
   startMs: 600_000,
@@ -295,9 +301,14 @@ export class Supervisor implements SupervisorControl {
         givenUp: false
       })
     }
-    for (const slot of this.#slots) this.#spawn(slot)
-    this.#init = await this.#options.init
-    await Promise.all(this.#slots.map(async slot => await this.#open(slot)))
+    const loading = this.#inTurns(async slot => {
+      this.#spawn(slot)
+      // A thread responds to its first call when it has loaded the program.
+      await this.#call(slot.index, this.#options.openMs, control => control.stats())
+    })
+    const [init] = await Promise.all([this.#options.init, loading])
+    this.#init = init
+    await this.#inTurns(async slot => await this.#open(slot))
     await Promise.all(this.#slots.map(async slot => await this.#startEdge(slot)))
     if (this.#slots.some(slot => slot.thread === undefined)) {
       throw new ThreadGone('a thread ended while the others started')
@@ -315,6 +326,14 @@ export class Supervisor implements SupervisorControl {
         this.#terminate(thread)
       }
     })
+  }
+
+  /** Runs a step of the start on all threads, `loadingMax` at a time. */
+  async #inTurns (step: (slot: Slot) => Promise<void>): Promise<void> {
+    const waiting = [...this.#slots]
+    await Promise.all(Array.from({ length: this.#options.loadingMax }, async () => {
+      while (waiting.length > 0 && !this.#closing) await step(waiting.shift()!)
+    }))
   }
 
   #spawn (slot: Slot): void {
@@ -340,7 +359,7 @@ export class Supervisor implements SupervisorControl {
   }
 
   async #open (slot: Slot): Promise<void> {
-    await slot.thread!.call(this.#options.openMs, control => control.open(this.#init))
+    await this.#call(slot.index, this.#options.openMs, control => control.open(this.#init))
   }
 
   #becomeRunning (slot: Slot): void {

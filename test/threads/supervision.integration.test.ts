@@ -279,3 +279,9 @@ t.test('an actor moves while another thread is being replaced, and no thread die
   await reached(board, 0, 1000)
   t.equal(events.filter(event => event.kind === 'thread-exited').length, 1)
 })
+
+t.test('threads take turns to load the program', async t => {
+  const { supervisor } = await start(t, { loadingMax: 1, program: new URL('slow-to-load.ts', import.meta.url) })
+  const [first, second] = (await supervisor.stats()).map(({ program }) => program as { began: bigint, ended: bigint })
+  t.ok(first!.ended < second!.began)
+})
