@@ -19,7 +19,8 @@ x-broker: &broker
     start_interval: 2s
 
 x-settings: &settings
-  RINGMQ_THREADS: 2
+  # The brokers share this machine's cores. By default, each would start a thread for every core.
+  RINGMQ_THREADS: 1
   RINGMQ_RAFT_ADDR: 0.0.0.0:7001
   RINGMQ_DISCOVERY_ENDPOINTS: broker-1:7001,broker-2:7001,broker-3:7001
   RINGMQ_DEFAULT_REPLICATION_FACTOR: 3

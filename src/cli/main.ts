@@ -1,4 +1,4 @@
-#!/usr/bin/env -S node --v8-pool-size=1 --no-concurrent-sparkplug
+#!/usr/bin/env -S node --v8-pool-size=0 --no-concurrent-sparkplug
 /**
  * The program's entry point. Its setup must run before any other module is loaded or any file is used, so the rest is
  * imported dynamically.
