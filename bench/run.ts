@@ -19,6 +19,7 @@ const others = [
   'ordered',
   'startup',
   'threads',
+  'one-partition',
   'addresses',
   'scaling',
   'slow-disk',

@@ -132,6 +132,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/runtime/thread-times.ts',
     'src/linux/idle-cores.ts',
     'src/linux/socket-copy.ts',
+    'src/linux/soft-memory-limit.ts',
     'src/base/logging/log-file.ts',
     'src/base/logging/log-writer.ts',
     'src/base/config/home-path.ts',

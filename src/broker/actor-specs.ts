@@ -77,6 +77,10 @@ export interface ReactorInit {
   readonly loginSlots: SharedArrayBuffer
   /** The state of the replication throttle; see runtime/shared-buckets.ts. */
   readonly replicationBuckets: SharedArrayBuffer
+  /** The same for `replication_throttle`; see log/read-throttle.ts. */
+  readonly readBuckets: SharedArrayBuffer
+  /** The memory that the broker may use, if it is known. */
+  readonly memoryBytes?: number
   /** Whether the main thread has found that io_uring may be used. */
   readonly batchesSends?: boolean
   /** Whether connections move between threads. */

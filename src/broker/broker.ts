@@ -7,7 +7,6 @@
  * ```
  */
 import { shownSettings } from '../base/config/shown-settings.ts'
-import { availableParallelism } from 'node:os'
 import { brokerConfig, type BrokerConfig } from '../base/config/config.ts'
 import { listenersOf } from '../base/config/listeners.ts'
 import { formatAddress } from '../base/address.ts'
@@ -54,15 +53,9 @@ import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
 import { createSharedSlots } from '../runtime/shared-slots.ts'
 import { Supervisor } from '../runtime/supervisor.ts'
 import { createBuckets } from '../runtime/shared-buckets.ts'
-import { startFields } from './log-lines/start.ts'
-
-/**
- * A thread whose heap grows beyond this is terminated and replaced, before the machine runs out of memory. Nearly all
- * allocations are garbage within milliseconds, so the young generation need not grow to V8's default of 48 MiB.
- */
-const resourceLimits = { maxOldGenerationSizeMb: 2048, maxYoungGenerationSizeMb: 12 }
-/** The most compaction rounds that run at a time, on all threads together. */
-const cleanerRoundsMax = 2
+import { sizingFields, startFields } from './log-lines/start.ts'
+import { cleanerRoundsMax, sizeBroker, type Sizing, thisMachine } from './sizing.ts'
+import { mailboxLimits } from './thread-budgets.ts'
 
 /** Callbacks and controls for a program that runs a broker. */
 export interface BrokerHooks {
@@ -134,7 +127,7 @@ export interface Broker {
 /** Starts a broker in this process: see `index.ts`. */
 export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHooks = {}): Promise<Broker> {
   const { port: portOption, clock: clockOption, lowerSecurity, ...settings } = options
-  const config = brokerConfig({
+  const wanted = brokerConfig({
     // An in-memory broker runs inside a test or another program, and must not clutter its output.
     ...settings.dataDir === 'memory' ? { loggingLevel: 'warn' } : {},
     jobsPort: 0,
@@ -146,12 +139,13 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     monitorIntervalMs: settings.monitorIntervalMs ?? 0,
     ...portOption === undefined ? {} : { bindPort: portOption }
   })
+  const sizing = sizeBroker(wanted, name => hooks.sources?.has(name) ?? settings[name] !== undefined, thisMachine())
+  const { config, threads, resourceLimits } = sizing
   const clock = openClock(clockOption, config)
   const logging = { ...loggerOptions(config), sharedLevel: createSharedLevel(config.loggingLevel) }
   const log = openLog(logging, { node: config.nodeId })
   const startMs = systemClock.monotonicMs()
   const inMemory = config.dataDir === 'memory'
-  const threads = inMemory ? 1 : threadsOf(config)
   const words = createMetrics(1 + threads)
   const logEvent = logRuntimeEvents(log.logger, new MetricRow(words, 0))
   const onEvent: OnRuntimeEvent = event => {
@@ -169,6 +163,11 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
         'raise the limit (ulimit -n, LimitNOFILE)'
     )
   }
+  if (sizing.warning !== undefined && !inMemory) {
+    log.logger.warn({}, sizing.warning)
+    // The start of the threads may already be too much.
+    log.flush()
+  }
   const stopped = new AbortController()
   const mayMissJobs = hooks.mayMissJobs === true
   // Seconds may pass between choosing a free port and listening on it, so the port is held meanwhile.
@@ -184,7 +183,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const place: ReturnType<typeof findPlace> = securityFiles.then(async files =>
     await findPlace(config, {
       calls: peerCalls(config, files, mainMetrics, log.logger),
-      threads,
+      sizing,
       mayMissJobs,
       lowerSecurity: lowerSecurity === true,
       heldPorts,
@@ -197,9 +196,9 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   const consoleProcess = consoleSocket &&
     new ConsoleProcess({ socket: consoleSocket, entry: moduleUrl('../console/main'), logger: log.logger })
   const init = place.then(async found => ({
-    ...reactorInit(config, threads, words, logging, found),
+    ...reactorInit(sizing, words, logging, found),
     consoleSocket,
-    shownSettings: shownSettings(config, hooks.sources),
+    shownSettings: shownSettings(config, hooks.sources, sizing.defaults),
     securityFiles: (await securityFiles).current
   }))
   const removal = Promise.withResolvers<string>()
@@ -221,6 +220,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
         init,
         edge,
         resourceLimits,
+        limits: mailboxLimits(threads),
         onEvent,
         onRequest
       })
@@ -342,9 +342,9 @@ interface Place {
 /** Locks the folder, reserves the ports, then finds the cluster. The spawned threads load their modules meanwhile. */
 async function findPlace (
   config: BrokerConfig,
-  { calls, threads, mayMissJobs, lowerSecurity, heldPorts, logger, signal, onProgress }: {
+  { calls, sizing, mayMissJobs, lowerSecurity, heldPorts, logger, signal, onProgress }: {
     calls: PeerCalls
-    threads: number
+    sizing: Sizing
     mayMissJobs: boolean
     lowerSecurity: boolean
     heldPorts: DisposableStack
@@ -353,6 +353,7 @@ async function findPlace (
     onProgress: ((text: string) => void) | undefined
   }
 ): Promise<Place> {
+  const { threads } = sizing
   const directory = config.dataDir === 'memory'
     ? undefined
     : await (await import('./open-directory.ts')).openDirectory({
@@ -366,7 +367,8 @@ async function findPlace (
     const listeners = await reserveListeners(config, { threads, mayMissJobs, heldPorts, logger })
     const { host, port } = advertisedAddresses(listeners[0]!)
     // This is logged only now, so that a failure of the steps above prints a single error line.
-    logger.info(startFields(version, config, listeners[0]!.port), 'RingMQ starts')
+    logger.info(startFields(version, sizing, listeners[0]!.port), 'RingMQ starts')
+    if (directory !== undefined) logger.info(sizingFields(sizing), sizing.explanation)
     const exposure = exposureWarning(config)
     if (exposure !== undefined) logger.warn({}, exposure)
     const membership = await findMembership({
@@ -391,8 +393,7 @@ function boundListener ({ config: { name, protocol, bind }, port, threadPorts }:
 }
 
 function reactorInit (
-  config: BrokerConfig,
-  threads: number,
+  { config, defaults, threads, memoryBytes }: Sizing,
   words: SharedArrayBuffer,
   logger: LoggerOptions,
   { directory, listeners, membership }: Place
@@ -401,13 +402,15 @@ function reactorInit (
   const { host, port, threadPorts } = first!
   return {
     config,
-    defaults: brokerConfig(),
+    defaults,
     listenerConfigs: listenersOf(config),
     metrics: words,
     topicMetrics: createTopicMetrics(threads, config.metricsTopics),
     cleanerSlots: createSharedSlots(cleanerRoundsMax),
     loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
     replicationBuckets: createBuckets(),
+    readBuckets: createBuckets(),
+    memoryBytes,
     batchesSends: batchedSendsProblem(config) === undefined,
     movesConnections: threads > 1 && movesProblem(config) === undefined,
     threads,
@@ -436,10 +439,6 @@ async function startHere (init: ReactorInit, clock: Clock): Promise<LocalRuntime
     import('./reactor-ports.ts')
   ])
   return await LocalRuntime.start({ program: reactorProgram(context => nodePorts(context, clock)), init, edge })
-}
-
-function threadsOf ({ threads }: BrokerConfig): number {
-  return threads > 0 ? threads : availableParallelism()
 }
 
 /** Returns the size of libuv's thread pool, which is fixed at process start. An embedded broker may get the default. */

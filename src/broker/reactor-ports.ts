@@ -38,9 +38,7 @@ import type { ThreadContext } from '../runtime/program.ts'
 import { nodeScheduler } from '../runtime/scheduler.ts'
 import type { Audit } from '../security/audit.ts'
 import { SecurityFiles } from '../security/security-files.ts'
-
-/** The memory for frames from other brokers that span several reads, for all threads together. */
-const peerAssemblyBytes = 256 * 1024 * 1024
+import { peerAssemblyBytes } from './thread-budgets.ts'
 
 /** As `decompress` of record/compression. */
 export type Decompress = (codec: number, bytes: Uint8Array, bytesMax: number) => Uint8Array
@@ -98,7 +96,7 @@ export function nodePorts (
   const row = new MetricRow(init.metrics, 1 + thread)
   const securityFiles = new SecurityFiles(init.securityFiles)
   const transport = new SocketTransport({
-    assemblyBytesMax: Math.floor(peerAssemblyBytes / threads),
+    assemblyBytesMax: peerAssemblyBytes(init),
     onAcceptError: error => log.logger.warn({ reason: error.message }, 'cannot accept a connection of another broker')
   })
   let last = performance.eventLoopUtilization()

@@ -18,7 +18,7 @@ import { TopicMetrics } from '../base/metrics/topic-metrics.ts'
 import { journalLevel } from '../base/versions.ts'
 import { requestSettings } from './request-settings.ts'
 import { ThreadJournals } from '../log/journal/thread-journals.ts'
-import { ReadThrottle } from '../log/read-throttle.ts'
+import { readBurstMs, ReadThrottle } from '../log/read-throttle.ts'
 import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
 import { SegmentReader } from '../log/segment-reader.ts'
 import { findTimestamp } from '../log/timestamp-search.ts'
@@ -46,32 +46,19 @@ import type { Actor } from '../runtime/actor.ts'
 import { type ActorContext, Unstartable } from '../runtime/cell.ts'
 import { Credits } from '../runtime/credit.ts'
 import type { Program, RunningProgram, ThreadContext } from '../runtime/program.ts'
-import { systemLimits } from '../runtime/system-options.ts'
+import { SharedBuckets } from '../runtime/shared-buckets.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import type { MainRequest } from './main-request.ts'
 import { ReplicaFactory } from './replica-factory.ts'
 import { CleanerQueue } from './cleaner-queue.ts'
 import { SharedSlots } from '../runtime/shared-slots.ts'
 import { Scans } from './scans.ts'
+import { creditRequests, keptOpenMax, requestMemoryBytes } from './thread-budgets.ts'
 import { noAudit } from '../security/audit.ts'
 
-/**
- * The bytes that one thread's connections may have in flight to one partition. The number of requests is limited to the
- * thread's share of the partition's mailbox.
- */
+/** The bytes that one thread's connections may have in flight to one partition. */
 const creditBytesMax = 8 * 1024 * 1024
-/**
- * The memory for requests that do not fit into one read: the total for all threads, and the minimum per thread. The
- * minimum exists because all clients of a partition may be on its thread, however many threads there are.
- */
-const requestMemoryBytes = 64 * 1024 * 1024
-const threadRequestMemoryBytesMin = 32 * 1024 * 1024
 const unsentBytesMax = 16 * 1024 * 1024
-/**
- * The most files that a thread keeps open for reading, and also the most surplus connections that it keeps open for
- * HTTP. Both are lower if the file descriptor limit is low.
- */
-const filesReadMax = 128
 /** A file that is not read any more is closed after one or two such periods. */
 const closeUnusedEveryS = 15
 const listenPollMs = 5
@@ -161,7 +148,7 @@ class Reactor {
     const { init, thread, threads } = context
     const { config } = init
     const { descriptors, disk, clock } = ports
-    this.#keptOpenMax = Math.min(filesReadMax, Math.ceil((descriptors?.kept ?? Infinity) / 4 / threads))
+    this.#keptOpenMax = keptOpenMax(threads, descriptors?.max)
     this.#context = context
     this.#ports = ports
     this.#config = config
@@ -226,10 +213,10 @@ class Reactor {
       metrics: this.#metrics,
       logger: this.#logger
     })
-    const throttled = config.replicationThrottleBytes === -1 ? undefined : config.replicationThrottleBytes / threads
-    this.#throttle = throttled === undefined
-      ? undefined
-      : new ReadThrottle({ bytesPerSecond: throttled, clock, every: ports.every })
+    this.#throttle = config.replicationThrottleBytes === -1 ? undefined : new ReadThrottle({
+      bucket: new SharedBuckets(init.readBuckets, clock, readBurstMs).bucket(0, config.replicationThrottleBytes),
+      every: ports.every
+    })
     this.#replicas = new ReplicaFactory({
       init,
       thread,
@@ -345,12 +332,9 @@ class Reactor {
       writes: this.#ports.sockets.batch,
       openRights: this.#security?.openRights,
       audit: this.#security?.audit ?? noAudit,
-      credits: new Credits({
-        countMax: Math.floor(systemLimits.mailboxRequestsMax / threads),
-        bytesMax: creditBytesMax
-      })
+      credits: new Credits({ countMax: creditRequests(threads), bytesMax: creditBytesMax })
     })
-    const memoryBytes = Math.max(threadRequestMemoryBytesMin, Math.floor(requestMemoryBytes / threads))
+    const memoryBytes = requestMemoryBytes(init)
     const secured = this.#security?.secure(gateway, this.#metrics, memoryBytes)
     this.#pages = new BrokerPages(gateway, { ...init, isAlone: init.raftAddress === undefined, total: this.#total })
     this.#kafka = new KafkaServer({
@@ -446,7 +430,8 @@ class Reactor {
       }
       if (this.#unfit !== undefined) throw this.#unfit
       if (this.#draining) throw new Error('the broker was stopped before it could listen')
-      await this.#ports.sleep(listenPollMs)
+      // Many threads poll less often, or they would take the cores from the one that they are waiting for.
+      await this.#ports.sleep(Math.max(listenPollMs, 2 * this.#context.threads))
     }
     const serve = jobs !== undefined
       ? (handle: unknown, remote: string) => jobs().accept(handle, remote, config)

@@ -159,13 +159,15 @@ export interface DiskQuotas {
 
 /**
  * Divides a pool of `poolSize` slots among `threads`: half for syncs, three eighths for reads, and one eighth for other
- * operations.
+ * operations. One thread may do all the I/O, so its part is at least eight slots, or half of a smaller pool. If many
+ * threads are busy, the excess waits in libuv's queue.
  */
 export function diskQuotas (poolSize: number, threads: number): DiskQuotas {
+  const slots = Math.max(poolSize / threads, Math.min(8, poolSize / 2))
   return {
-    syncsMax: Math.max(1, Math.floor(poolSize / 2 / threads)),
-    readsMax: Math.max(1, Math.floor(poolSize * 3 / 8 / threads)),
-    restMax: Math.max(1, Math.floor(poolSize / 8 / threads))
+    syncsMax: Math.max(1, Math.floor(slots / 2)),
+    readsMax: Math.max(1, Math.floor(slots * 3 / 8)),
+    restMax: Math.max(1, Math.floor(slots / 8))
   }
 }
 

@@ -1,12 +1,11 @@
 /**
- * Limits the byte rate of reads for followers that lag far behind, with a token bucket that all partitions of a thread
- * share. Reads start in arrival order, each once the earlier ones are paid for. Over any period, the bytes read exceed
- * the rate by at most the burst of {@link savedMs} plus one read.
+ * Limits the byte rate of reads for followers that lag far behind, with a token bucket that all threads share. A
+ * thread's reads start in arrival order, each once the earlier ones are paid for. Over any period, the bytes read
+ * exceed the rate by at most the burst of {@link readBurstMs} plus one read per thread.
  */
-import type { Clock } from '../base/clock.ts'
 
-/** The burst size: unused budget accumulates for at most this long. */
-const savedMs = 100
+/** The burst size of the bucket: unused budget accumulates for at most this long. */
+export const readBurstMs = 100
 const checkIntervalMs = 20
 /**
  * The limit on waiting reads. Each follower of a partition has at most one, and a rejected read is retried at the next
@@ -23,25 +22,19 @@ interface Waiting {
 }
 
 export interface ReadThrottleOptions {
-  readonly bytesPerSecond: number
-  readonly clock: Clock
+  /** See runtime/shared-buckets.ts. */
+  readonly bucket: { isSpent(): boolean, charge(bytes: number): void }
   /** Calls `callback` periodically until the returned function is called. */
   readonly every: (periodMs: number, callback: () => void) => () => void
 }
 
 export class ReadThrottle {
   readonly #options: ReadThrottleOptions
-  readonly #bytesMax: number
-  /** The number of bytes that may be read now. A negative value is a debt that must be paid off first. */
-  #bytes: number
-  #asOfMs: number
   #waiting: Waiting[] = []
   #stop: (() => void) | undefined
 
   constructor (options: ReadThrottleOptions) {
     this.#options = options
-    this.#bytesMax = this.#bytes = options.bytesPerSecond * savedMs / 1000
-    this.#asOfMs = options.clock.monotonicMs()
   }
 
   /**
@@ -69,16 +62,11 @@ export class ReadThrottle {
   }
 
   #check (): void {
-    const { bytesPerSecond, clock } = this.#options
-    const now = clock.monotonicMs()
-    this.#bytes = Math.min(this.#bytesMax, this.#bytes + (now - this.#asOfMs) * bytesPerSecond / 1000)
-    this.#asOfMs = now
-    while (this.#waiting.length > 0 && this.#bytes > 0) {
+    const { bucket } = this.#options
+    while (this.#waiting.length > 0 && !bucket.isSpent()) {
       const { bytesMax, read } = this.#waiting.shift()!
-      this.#bytes -= bytesMax
-      read(bytes => {
-        this.#bytes += bytesMax - bytes
-      })
+      bucket.charge(bytesMax)
+      read(bytes => bucket.charge(bytes - bytesMax))
     }
     if (this.#waiting.length === 0) this.#stopTimer()
   }

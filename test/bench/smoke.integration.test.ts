@@ -13,6 +13,7 @@ const benches: Record<string, number> = {
   latency: 2,
   startup: 2,
   threads: 10,
+  'one-partition': 4,
   scaling: 8,
   jobs: 3,
   'waiting-jobs': 1,

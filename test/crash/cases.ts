@@ -1,7 +1,8 @@
 /** The crash tests by name. */
 import { breakParts } from './broken-parts.ts'
 import { beHostile } from './hostile-clients.ts'
-import { journalCampaigns, killAgainAndAgain, plainCampaigns } from './kills.ts'
+import { journalCampaigns, killAgainAndAgain, plainCampaigns, wideCampaigns } from './kills.ts'
+import { loadWithinLimit, startAgainAndAgain } from './many-cores.ts'
 import type { CrashOptions } from './options.ts'
 import { killWhileMessagesFail } from './retries.ts'
 import { fillDisk, startTwice, stopTwice, stopUnderLoad } from './stops.ts'
@@ -18,6 +19,10 @@ export const cases: Readonly<Record<string, (options: CrashOptions, say: Say) =>
   parts: async (_options, say) => await breakParts(['throw', 'hang', 'heap'], say),
   kills: async (options, say) => await killAgainAndAgain('kills', plainCampaigns, { ...options, say }),
   journal: async (options, say) => await killAgainAndAgain('journal', journalCampaigns, { ...options, say }),
+  wide: async (options, say) =>
+    await killAgainAndAgain('wide', wideCampaigns(options.threads || 32), { ...options, say }),
+  starts: async ({ threads, starts }, say) => await startAgainAndAgain({ threads: threads || 64, starts }, say),
+  memory: async ({ mib }, say) => await loadWithinLimit(mib, say),
   retries: async (options, say) => await killWhileMessagesFail({ ...options, say }),
   hostile: async (options, say) => await beHostile({ ...options, say })
 }

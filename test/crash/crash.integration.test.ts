@@ -4,7 +4,7 @@ import { cases } from './cases.ts'
 
 t.setTimeout(600_000)
 
-const few = { kills: 2, connections: 200, frames: 500, seed: 20_240_607, only: [] }
+const few = { kills: 2, connections: 200, frames: 500, threads: 4, starts: 1, mib: 32, seed: 20_240_607, only: [] }
 
 for (const [name, run] of Object.entries(cases)) {
   t.test(name, async t => {

@@ -35,6 +35,10 @@ export const plainCampaigns: readonly Campaign[] = [
   { flush: 'os', partitions: 1, threads: [2] }
 ]
 
+/** One busy partition among many threads. */
+export const wideCampaigns = (threads: number): Campaign[] =>
+  (['always', 'os'] as const).map(flush => ({ flush, partitions: 1, threads: [threads] }))
+
 /** These are short, and check their records only at the end. */
 export const journalCampaigns: readonly Campaign[] = [[2, 1], [1], [1, 1, 3], [1, 2], [1]].flatMap(threads =>
   [16, 24].map(partitions => ({ flush: 'always', partitions, threads, awaitsJournal: true }))

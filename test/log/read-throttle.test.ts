@@ -1,20 +1,21 @@
 /** Throttled reads: their byte rate, their order, and their rejection when too many are waiting. */
 import t from 'tap'
-import { ReadThrottle } from '../../src/log/read-throttle.ts'
+import { readBurstMs, ReadThrottle } from '../../src/log/read-throttle.ts'
+import { createBuckets, SharedBuckets } from '../../src/runtime/shared-buckets.ts'
 import { VirtualScheduler } from '../runtime/virtual-scheduler.ts'
 
 function setUp (
-  bytesPerSecond: number
+  bytesPerSecond: number,
+  scheduler = new VirtualScheduler(),
+  buckets = createBuckets()
 ): {
   readonly scheduler: VirtualScheduler
   readonly throttle: ReadThrottle
   readonly begun: Array<{ readonly name: number, readonly ms: number }>
   readonly read: (name: number, bytes?: number, bytesMax?: number) => boolean
 } {
-  const scheduler = new VirtualScheduler()
   const throttle = new ReadThrottle({
-    bytesPerSecond,
-    clock: scheduler.clock,
+    bucket: new SharedBuckets(buckets, scheduler.clock, readBurstMs).bucket(0, bytesPerSecond),
     every: (periodMs, callback) => scheduler.every(periodMs, callback)
   })
   const begun: Array<{ readonly name: number, readonly ms: number }> = []
@@ -76,4 +77,15 @@ t.test('too many are refused; and what waits at the end is never read', async t 
   throttle.close()
   await scheduler.advance(10_000)
   t.equal(begun.length, before)
+})
+
+t.test('the rate is the total of all threads, and one thread alone gets all of it', async t => {
+  for (const busy of [1, 8]) {
+    const [scheduler, buckets] = [new VirtualScheduler(), createBuckets()]
+    const threads = Array.from({ length: 8 }, () => setUp(100_000, scheduler, buckets))
+    for (let i = 0; i < 200; i++) threads[i % busy]!.read(i)
+    await scheduler.advance(10_000)
+    const reads = threads.flatMap(({ begun }) => begun).length
+    t.ok(reads >= 99 && reads <= 102, `${reads} reads with ${busy} busy`)
+  }
 })

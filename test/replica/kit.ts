@@ -10,7 +10,8 @@ import { BlockPool } from '../../src/log/block-pool.ts'
 import { HardStateStore, readVotedGroups } from '../../src/disk/hard-state-store.ts'
 import { defaultLogConfig, Log, type LogConfig } from '../../src/log/log.ts'
 import { AmnesiaNotes } from '../../src/replica/amnesia-notes.ts'
-import { ReadThrottle } from '../../src/log/read-throttle.ts'
+import { readBurstMs, ReadThrottle } from '../../src/log/read-throttle.ts'
+import { createBuckets, SharedBuckets } from '../../src/runtime/shared-buckets.ts'
 import { SegmentReader } from '../../src/log/segment-reader.ts'
 import { segmentPath } from '../../src/log/segment.ts'
 import { ReplicaState, type DerivedState, visibleStartIn } from '../../src/replica/replica-state.ts'
@@ -155,8 +156,7 @@ export class Node<State extends DerivedState = DerivedState> {
       throttle === undefined
         ? undefined
         : new ReadThrottle({
-          bytesPerSecond: throttle,
-          clock: scheduler.clock,
+          bucket: new SharedBuckets(createBuckets(), scheduler.clock, readBurstMs).bucket(0, throttle),
           every: (periodMs, callback) => scheduler.every(periodMs, callback)
         })
     )

@@ -287,6 +287,7 @@ export class SimBroker {
       cleanerSlots: createSharedSlots(1),
       loginSlots: createSharedSlots(1),
       replicationBuckets: createBuckets(),
+      readBuckets: createBuckets(),
       threads: 1,
       logger: { level: 'silent', file: undefined },
       poolSize: 4,

@@ -36,7 +36,8 @@ metrics:
 
 # Further broker settings, as in a configuration file. They override the chart's own, and `listeners` adds to them.
 config:
-  # Without this, a pod that has no CPU limit starts a thread for each core of its node.
+  # Without this, a pod that has no CPU limit starts a thread for each core of its node, as far as its memory limit
+  # allows. Keep it equal to the CPU request, and allow at least 128 MiB for each thread and 128 MiB more.
   threads: 2
 
 # Secrets that `config` refers to, such as those of webhooks. Each appears in /etc/ringmq/secrets/NAME.

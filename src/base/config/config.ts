@@ -87,7 +87,7 @@ export const settings = {
     'Folder for all data; `memory` keeps all data in memory until the process ends'
   ),
   logDir: setting('log_dir', '', path('a folder, or empty'), 'Folder for `ringmq.log`; empty: log lines go to stderr'),
-  threads: setting('threads', 0, integer(0, 256), 'Reactor threads; 0: one per core'),
+  threads: setting('threads', 0, integer(0, 256), 'Reactor threads; 0: one per core, as far as they fit into memory'),
   io: setting(
     'io',
     'auto',
@@ -151,7 +151,8 @@ export const settings = {
     'log.cleaner_memory',
     '128MiB',
     size(32 * 2 ** 20, maxInt32),
-    'Memory for the keys of one compaction round; a broker runs at most two at a time'
+    'Memory for the keys of one compaction round; a broker runs at most two at a time. ' +
+      'The default is lower with less than 1 GiB of memory'
   ),
   logCleanerThrottleBytes: setting(
     'log.cleaner_throttle',
@@ -182,13 +183,15 @@ export const settings = {
     'performance.write_cache_size',
     '16MiB',
     size(2 ** 20, 2 ** 40),
-    'Total memory for write buffers and for the cache of the newest records'
+    'Total memory for write buffers and for the cache of the newest records. ' +
+      'The default rises to 4 MiB per thread, within a sixteenth of the memory'
   ),
   performanceReadCacheBytes: setting(
     'performance.read_cache_size',
     '64MiB',
     size(2 ** 20, 2 ** 40),
-    'Total memory for data that is read from disk for clients'
+    'Total memory for data that is read from disk for clients. ' +
+      'The default rises to 16 MiB per thread, within an eighth of the memory'
   ),
   connectionIdleTimeoutMs: setting(
     'performance.connection_idle_timeout',

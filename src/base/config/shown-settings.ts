@@ -11,8 +11,11 @@ export interface ShownSetting {
 }
 
 /** @param sources  the flag, variable or file of each setting that was given; an embedded broker has none */
-export function shownSettings (config: BrokerConfig, sources?: ReadonlyMap<string, string>): ShownSetting[] {
-  const defaults = brokerConfig()
+export function shownSettings (
+  config: BrokerConfig,
+  sources?: ReadonlyMap<string, string>,
+  defaults = brokerConfig()
+): ShownSetting[] {
   return settingNames.map(name => {
     const setting: Setting = settings[name]
     const written = (values: BrokerConfig): string => asWritten(shownValue(setting, values[name]), setting.unit)

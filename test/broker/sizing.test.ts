@@ -1,0 +1,65 @@
+/** How threads, caches, heaps and each thread's budgets follow the machine. */
+import t from 'tap'
+import { brokerConfig, type SettingName } from '../../src/base/config/config.ts'
+import { type Machine, sizeBroker, type Sizing, thisMachine } from '../../src/broker/sizing.ts'
+import { creditRequests, keptOpenMax, mailboxLimits, peerAssemblyBytes } from '../../src/broker/thread-budgets.ts'
+import { diskQuotas } from '../../src/disk/disk.ts'
+import { isSoftMemoryLimit } from '../../src/linux/soft-memory-limit.ts'
+
+const mib = 2 ** 20
+const machine = (cores: number, memoryMib: number, limit: Machine['limit'] = 'hard'): Machine => ({
+  cores,
+  memoryBytes: memoryMib * mib,
+  limit
+})
+const size = (on: Machine, given: Partial<Record<SettingName, unknown>> = {}): Sizing =>
+  sizeBroker(brokerConfig(given), name => name in given, on)
+const cachesOf = ({ config }: Sizing): number[] =>
+  [config.performanceWriteCacheBytes, config.performanceReadCacheBytes, config.logCleanerMemoryBytes].map(n => n / mib)
+
+t.test('the defaults follow cores and memory', async t => {
+  t.same([128, 256, 512, 1024, 2048, 8192].map(limit => size(machine(32, limit)).threads), [1, 1, 3, 7, 15, 32])
+  t.equal(size(machine(384, 2 ** 20, 'none')).threads, 256)
+  t.same(size(machine(2, 2048)).config, brokerConfig())
+  t.same(cachesOf(size(machine(32, 256))), [16, 32, 32])
+  t.same(cachesOf(size(machine(64, 65_536))), [256, 1024, 128])
+  t.equal(size(machine(2, 4096, 'none')).explanation, 'using 2 threads, one for each core, with 4 GiB of memory')
+  const limits = Array.from({ length: 64 }, (_, step) => 256 + 64 * step)
+  t.same(limits.filter(limit => size(machine(64, limit)).warning !== undefined), [], 'and always fit')
+})
+
+t.test('given settings are kept, with a warning if they cannot fit', async t => {
+  t.same(cachesOf(size(machine(64, 65_536), { performanceWriteCacheBytes: '16MiB' })), [16, 1024, 128])
+  t.match(size(machine(16, 256), { threads: 16 }), { threads: 16, warning: /limit of 256 MiB.*lower threads$/ })
+  t.match(size(machine(2, 512), { performanceReadCacheBytes: '1GiB' }).warning, /lower performance.read_cache_size/)
+  t.match(size(machine(2, 128)).warning, /give it more memory$/)
+})
+
+t.test('a heap may grow as far as the system lets it, up to 2 GiB', async t => {
+  const machines = [machine(32, 512), machine(32, 4096), machine(32, 512, 'soft'), machine(2, 512, 'none')]
+  t.same(machines.map(on => size(on).resourceLimits.maxOldGenerationSizeMb), [512, 2048, 2048, 2048])
+})
+
+t.test('absent and soft limits are recognised', async t => {
+  for (const unlimited of [0, 2 ** 63 - 4096, 2 ** 64]) t.equal(thisMachine(unlimited).limit, 'none')
+  t.match(thisMachine(123 * mib), { memoryBytes: 123 * mib, limit: 'hard' })
+  const isSoft = (groups: string, files: Record<string, string>): boolean =>
+    isSoftMemoryLimit(
+      4096,
+      path => path === '/proc/self/cgroup' ? groups : files[path.replace('/sys/fs/cgroup/', '')] ?? ''
+    )
+  t.ok(isSoft('0::/a\n', { 'a/memory.high': '4096\n', 'a/memory.max': 'max\n' }))
+  t.notOk(isSoft('0::/a\n', { 'a/memory.high': '4096\n', 'a/memory.max': '4096\n' }))
+  t.ok(isSoft('4:memory:/docker/a\n0::/\n', { 'memory/memory.soft_limit_in_bytes': '4096\n' }))
+  t.notOk(isSoft('4:memory:/a\n', { 'memory/a/memory.limit_in_bytes': '4096\n' }))
+})
+
+t.test('one of 64 threads can carry a load by itself', async t => {
+  t.same(diskQuotas(64, 64), diskQuotas(16, 2))
+  t.equal(keptOpenMax(64, 200_000), keptOpenMax(2, 200_000))
+  t.equal(peerAssemblyBytes({ threads: 64 }), 32 * mib)
+  t.equal(creditRequests(64), 1024)
+  for (const threads of [1, 3, 9, 256]) {
+    t.ok(mailboxLimits(threads).mailboxRequestsMax >= threads * creditRequests(threads), 'a mailbox holds all credit')
+  }
+})

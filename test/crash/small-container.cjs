@@ -1,0 +1,4 @@
+// Makes the process see 32 cores and a memory limit of 512 MiB, which needs no right to create a cgroup.
+require('node:os').availableParallelism = () => 32
+require('node:module').syncBuiltinESMExports()
+process.constrainedMemory = () => 512 * 2 ** 20
