@@ -18,7 +18,6 @@ const others = [
   'sdk',
   'ordered',
   'startup',
-  'threads',
   'one-partition',
   'addresses',
   'scaling',

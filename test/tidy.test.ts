@@ -157,6 +157,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/client/security/',
     'src/console/',
     'src/cli/bench/beanstalk.ts',
+    'src/cli/bench/saturate-load.ts',
     'src/cli/ip-address.ts',
     'src/disk/folder-lock.ts'
   ],
@@ -180,7 +181,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   ],
   'node:ffi': ['src/linux/ffi.ts'],
   'node:worker_threads': ['src/runtime/'],
-  'node:child_process': ['src/net/http/console/console-process.ts'],
+  'node:child_process': ['src/net/http/console/console-process.ts', 'src/cli/bench/scaling/'],
   'node:http': [
     'src/broker/token-keys-watch.ts',
     'src/monitor/post.ts',
@@ -209,6 +210,7 @@ const entries = [
   'src/broker/scan-job.ts',
   'src/broker/cleaner-job.ts',
   'src/runtime/offload-entry.ts',
+  'src/cli/bench/scaling/keeper.ts',
   'src/cli/bench/load-thread.ts'
 ]
 /** Parts of the product that tests drive and the daemon does not: the faults of disks, the clocks of simulations. */

@@ -12,7 +12,6 @@ const benches: Record<string, number> = {
   fetch: 2,
   latency: 2,
   startup: 2,
-  threads: 10,
   'one-partition': 4,
   scaling: 8,
   jobs: 3,

@@ -3,12 +3,13 @@ import { defaultPort, formatAddress, type HostPort, parseBroker } from '../../ba
 import { formatBytes } from '../../base/text/units.ts'
 import type { LoadTarget, Work } from './load.ts'
 import { type BenchFlags, benchOptions, type BenchOptions } from './options.ts'
-import type { Measured } from './round.ts'
+import type { Measured, Round } from './round.ts'
+import { brokerText, short, whole, workloadText } from './wording.ts'
 import type { Session } from '../client-session.ts'
 import { CliError } from '../failure.ts'
 import { credentialsOf } from '../profiles/profile.ts'
 import { chooseTarget } from '../profiles/target.ts'
-import { printJson, printNote } from '../terminal/output.ts'
+import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { StopSignal } from '../terminal/stop-signal.ts'
 import { Table } from '../terminal/table.ts'
@@ -16,7 +17,7 @@ import { Table } from '../terminal/table.ts'
 interface Subject {
   readonly name: string
   readonly target: LoadTarget
-  readonly rounds: Measured[]
+  readonly rounds: Round[]
 }
 
 export async function bench ({ config, credentials, cluster }: Session, work: Work, flags: BenchFlags): Promise<void> {
@@ -34,10 +35,20 @@ export async function bench ({ config, credentials, cluster }: Session, work: Wo
     .map((target): Subject => ({ name: target.brokers.map(formatAddress).join(), target, rounds: [] }))
   await measureAll(subjects, options)
   if (work !== 'jobs' && flags.replicas === undefined) await noteDefaultReplicas(cluster)
-  const results = subjects.map(({ name, rounds }) => ({ broker: name, ...medianOf(rounds) }))
-  const ratio = results[1] === undefined ? undefined : ratioOf(results[0]!, results[1])
+  const medians = subjects.map(({ rounds }) => medianOf(rounds.map(({ measured }) => measured)))
+  const results = subjects.map(({ name, rounds }, index) => ({
+    broker: name,
+    brokerThreads: rounds[0]!.brokerThreads,
+    flush: rounds[0]!.flush,
+    ...medians[index]!
+  }))
+  const ratio = medians[1] === undefined ? undefined : ratioOf(medians[0]!, medians[1])
   if (flags.json === true) {
     return printJson({ ...describeOptions(options), results, ...ratio === undefined ? {} : { ratio } })
+  }
+  console.log(workloadText(options))
+  if (work !== 'jobs') {
+    for (const result of results) printLine(`broker    ${result.broker}: ${brokerText(result)}`)
   }
   printResults(work, results, ratio)
   for (const { broker, messagesPerSecond } of results) {
@@ -113,12 +124,13 @@ function describeOptions (
   {
     load: { work, threads, connections, valueBytes, rate, inFlight, batch, acks, compression },
     durationMs,
+    warmUpMs,
     rounds,
     partitions,
     replicas
   }: BenchOptions
 ): object {
-  const forAll = { work, durationMs, rounds, threads, connections, valueBytes, rate }
+  const forAll = { work, durationMs, warmUpMs, rounds, threads, connections, valueBytes, rate }
   return work === 'jobs'
     ? forAll
     : { ...forAll, partitions, replicas, inFlight, batch, acks: acks === -1 ? 'all' : acks, compression }
@@ -128,12 +140,9 @@ type Ratio = { readonly [K in keyof Measured]: number | null }
 
 const ratioOf = (first: Measured, second: Measured): Ratio =>
   Object.fromEntries(
-    (Object.keys(first) as Array<keyof Measured>).filter(name => name in second && typeof first[name] !== 'string')
+    (Object.keys(first) as Array<keyof Measured>)
       .map(name => [name, first[name] === null || !second[name] ? null : first[name] / second[name]])
   ) as unknown as Ratio
-
-const whole = (value: number): string => Math.round(value).toLocaleString('en')
-const short = (value: number): string => value >= 100 ? whole(value) : value.toPrecision(3)
 
 function printResults (
   work: Work,

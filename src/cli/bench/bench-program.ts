@@ -2,7 +2,9 @@
 import type { Command } from 'commander'
 import type { BenchFlags } from './options.ts'
 import type { Work } from './load.ts'
+import type { ScalingFlags } from './scaling/plan.ts'
 import { addClientCommand } from '../client-command.ts'
+import { examples } from '../help.ts'
 
 export function addBenchCommands (program: Command): void {
   const bench = program.command('bench').description(
@@ -16,7 +18,8 @@ export function addBenchCommands (program: Command): void {
       lines,
       async (session, flags) => await (await import('./bench-command.ts')).bench(session, work, flags)
     )
-      .option('--duration <duration>', 'how long to measure, at least 1s, after a two-second warm-up (default: 10s)')
+      .option('--duration <duration>', 'how long to measure, at least 1s (default: 10s)')
+      .option('--warm-up <duration>', 'how long the load runs before that (default: 2s)')
       .option('--threads <n>', 'number of client threads (default: 1)')
       .option(
         '--connections <n>',
@@ -66,4 +69,39 @@ export function addBenchCommands (program: Command): void {
   ])
   add('jobs', 'put, reserve and delete jobs over the beanstalkd protocol', ['jobs --connections 8'])
     .option('--jobs-port <port>', 'beanstalkd port on the host of the broker (default: 11300)')
+  addScaling(bench)
+}
+
+/** This command starts its own brokers, so it has no connection flags and reads no profile. */
+function addScaling (bench: Command): void {
+  bench.command('scaling')
+    .description('start brokers with 1, 2, 4, … threads, and chart their throughput per core')
+    .option('--threads <list>', "the brokers' threads, such as 1,2,6 (default: 1, 2, 4, … up to the number of cores)")
+    .option('--compare <host:port>', 'also put each load on a running broker without TLS or login, such as Kafka')
+    .option('--json', 'JSON instead of text')
+    .option('--svg <file>', 'also save the chart as a picture')
+    .optionsGroup('Workload:')
+    .option('--size <bytes>', 'size of a message (default: 100)')
+    .option('--batch <n>', 'messages per request (default: 1)')
+    .option('--compression <codec>', 'none, gzip, snappy, lz4 or zstd (default: none)')
+    .option('--flush <mode>', 'always: sync before acknowledging; os: do not, like Kafka (default: os)')
+    .option('--partitions <n>', 'total number of partitions (default: 2 per broker thread)')
+    .option(
+      '--connections <n>',
+      'total number of connections, at least one per partition (default: 32 per broker thread)'
+    )
+    .option('--in-flight <n>', 'requests in flight per connection (default: 5)')
+    .option('--client-threads <n>', 'threads that send the load (default: chosen by the cores that are left)')
+    .option('--thread-addresses', 'give each broker thread its own port')
+    .optionsGroup('Time and space:')
+    .option('--duration <duration>', 'how long to measure each broker, at least 1s (default: 5s)')
+    .option('--warm-up <duration>', 'how long the load runs before that (default: 3s)')
+    .option('--rounds <n>', 'number of rounds, of which the one with the median rate is printed (default: 1)')
+    .option('--dir <folder>', "where the brokers keep their temporary data (default: the system's temporary folder)")
+    .option('--disk-space <size>', 'end a run after this much data, or half of the free space (default: 16GiB)')
+    .addHelpText(
+      'after',
+      examples('bench scaling', 'bench scaling --threads 1,2 --size 1KiB --batch 16 --flush always')
+    )
+    .action(async (flags: ScalingFlags) => await (await import('./scaling/scaling-command.ts')).benchScaling(flags))
 }

@@ -33,7 +33,7 @@ async function brokerCpu (address: HostPort, credentials: Credentials): Promise<
     : async () => (await cpuOfPage(address, credentials))!
 }
 
-async function metricsPage (address: HostPort, credentials: Credentials): Promise<string> {
+export async function metricsPage (address: HostPort, credentials: Credentials): Promise<string> {
   const place = `${formatAddress(address)}/metrics`
   const signal = AbortSignal.timeout(responseTimeoutMs)
   const tls = tlsOptions(credentials)
@@ -68,6 +68,8 @@ function cpuOfProcess (pid: string): number {
 }
 
 const localHosts = new Set(['127.0.0.1', '::1', 'localhost'])
+/** These programs listen for a broker in a container or on another machine, so their CPU time is not the broker's. */
+const forwarders = /^(docker-proxy|rootless|slirp4netns|pasta|conmon|kubectl|ssh|socat)/
 
 function listenerOf ({ host, port }: HostPort): string | undefined {
   if (!localHosts.has(host)) return undefined
@@ -81,7 +83,8 @@ function listenerOf ({ host, port }: HostPort): string | undefined {
           `socket:[${fields[9]}]`
         )
     )
-    return readdirSync('/proc').find(pid => /^\d+$/.test(pid) && holdsOne(pid, sockets))
+    const pid = readdirSync('/proc').find(pid => /^\d+$/.test(pid) && holdsOne(pid, sockets))
+    return pid === undefined || forwarders.test(readFileSync(`/proc/${pid}/comm`, 'latin1')) ? undefined : pid
   } catch {
     return undefined
   }

@@ -25,6 +25,8 @@ async function runWork (load: ThreadLoad): Promise<void> {
   switch (load.work) {
     case 'produce':
       return await (await import('./produce-load.ts')).produce(load, counts)
+    case 'saturate':
+      return await (await import('./saturate-load.ts')).saturate(load, counts)
     case 'consume':
       return await (await import('./consume-load.ts')).consume(load, counts)
     case 'latency':

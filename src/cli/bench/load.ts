@@ -14,7 +14,8 @@ export interface LoadTarget extends TargetFlags {
 
 /** The parameters of a load. They are plain data, because they are sent to the threads. */
 export interface Load extends LoadTarget {
-  readonly work: Work
+  /** `saturate` is the produce workload of `bench scaling`. */
+  readonly work: Work | 'saturate'
   readonly timeoutMs: number
   readonly topic: string
   readonly threads: number

@@ -8,6 +8,7 @@ import type { Load, LoadTarget, Work } from './load.ts'
 
 export interface BenchFlags extends ClientFlags {
   readonly duration?: string
+  readonly warmUp?: string
   readonly threads?: string
   readonly connections?: string
   readonly inFlight?: string
@@ -24,6 +25,7 @@ export interface BenchOptions {
   /** The load without its target, which each round fills in. */
   readonly load: Omit<Load, keyof LoadTarget | 'topic'>
   readonly durationMs: number
+  readonly warmUpMs: number
   readonly rounds: number
   readonly partitions: number
   readonly replicas: number
@@ -39,11 +41,20 @@ const batchBytesMax = 2 ** 26
 /** A message of the latency workload contains its scheduled time as a double. */
 const latencyBytesMin = 8
 
+export function wholeNumber (
+  flag: string,
+  text: string | undefined,
+  fallback: number,
+  min: number,
+  max: number
+): number {
+  const value = text === undefined ? fallback : /^\d{1,12}$/.test(text) ? Number(text) : NaN
+  return value >= min && value <= max ? value : reject(flag, text!, `a whole number from ${min} to ${max}`)
+}
+
 export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number): BenchOptions {
-  const number = (flag: string, text: string | undefined, fallback: number, min: number, max: number): number => {
-    const value = text === undefined ? fallback : /^\d{1,12}$/.test(text) ? Number(text) : NaN
-    return value >= min && value <= max ? value : reject(flag, text!, `a whole number from ${min} to ${max}`)
-  }
+  const warmUpMs = parseSpan('--warm-up', flags.warmUp ?? '2s')
+  if (warmUpMs > durationMsMax) reject('--warm-up', flags.warmUp!, 'a duration of at most 24h')
   const durationMs = parseSpan('--duration', flags.duration ?? '10s')
   if (durationMs < 1000 || durationMs > durationMsMax) {
     reject('--duration', flags.duration!, 'a duration from 1s to 24h')
@@ -56,14 +67,20 @@ export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number):
   if (flags.compareProfile !== undefined && flags.compare === undefined) {
     reject('--compare-profile', flags.compareProfile, 'a profile only together with --compare')
   }
-  const threads = number('--threads', flags.threads, 1, 1, 64)
-  const partitions = number('--partitions', flags.partitions, 4, 1, 10_000)
-  const rate = number('--rate', flags.rate, work === 'latency' ? 1000 : 0, 0, 1e9)
+  const threads = wholeNumber('--threads', flags.threads, 1, 1, 64)
+  const partitions = wholeNumber('--partitions', flags.partitions, 4, 1, 10_000)
+  const rate = wholeNumber('--rate', flags.rate, work === 'latency' ? 1000 : 0, 0, 1e9)
   const defaultBatch = Math.max(
     1,
     Math.min(100, Math.floor(defaultBatchBytes / valueBytes), rate === 0 ? Infinity : Math.floor(rate / 100))
   )
-  const batch = number('--batch', flags.batch, work === 'produce' || work === 'consume' ? defaultBatch : 1, 1, 100_000)
+  const batch = wholeNumber(
+    '--batch',
+    flags.batch,
+    work === 'produce' || work === 'consume' ? defaultBatch : 1,
+    1,
+    100_000
+  )
   if (batch * valueBytes > batchBytesMax) {
     reject(
       '--batch',
@@ -79,9 +96,9 @@ export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number):
       // In the latency workload, each partition has a producer and a consumer.
       connections: Math.max(
         threads,
-        number('--connections', flags.connections, work === 'latency' ? partitions : threads, 1, 10_000)
+        wholeNumber('--connections', flags.connections, work === 'latency' ? partitions : threads, 1, 10_000)
       ),
-      inFlight: number('--in-flight', flags.inFlight, 5, 1, 100),
+      inFlight: wholeNumber('--in-flight', flags.inFlight, 5, 1, 100),
       valueBytes,
       batch,
       acks: parseAcks(flags.acks ?? 'all'),
@@ -89,10 +106,11 @@ export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number):
       rate
     },
     durationMs,
-    rounds: number('--rounds', flags.rounds, flags.compare === undefined ? 1 : 3, 1, 100),
+    warmUpMs,
+    rounds: wholeNumber('--rounds', flags.rounds, flags.compare === undefined ? 1 : 3, 1, 100),
     partitions,
-    replicas: number('--replicas', flags.replicas, 1, 1, 1000),
-    jobsPort: number('--jobs-port', flags.jobsPort, 11_300, 1, 65_535),
+    replicas: wholeNumber('--replicas', flags.replicas, 1, 1, 1000),
+    jobsPort: wholeNumber('--jobs-port', flags.jobsPort, 11_300, 1, 65_535),
     compare: flags.compare?.split(',').map(text =>
       parseAddress(text) ?? reject('--compare', flags.compare!, 'HOST:PORT')
     )

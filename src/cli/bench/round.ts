@@ -18,6 +18,7 @@ import { printNote } from '../terminal/output.ts'
 import { commandLine } from '../command-line.ts'
 import { Beanstalk } from './beanstalk.ts'
 import { brokersCpu } from './broker-cpu.ts'
+import { type BrokerFacts, brokerFacts, unknownBroker } from './broker-facts.ts'
 import { Counted, sharedCounts, stopThreads } from './counts.ts'
 import type { Load, LoadTarget, ThreadLoad } from './load.ts'
 import { openCluster } from './open-cluster.ts'
@@ -36,11 +37,27 @@ export interface Measured {
   readonly messagesPerCore: number | null
 }
 
+export interface Round extends BrokerFacts {
+  readonly measured: Measured
+  readonly measuredMs: number
+}
+
+export interface RoundOptions extends BenchOptions {
+  /** The round ends early after about this many messages, of which the warm-up gets at most half. */
+  readonly messagesMax?: number
+  /** Makes the topic sync each write before it is acknowledged, whatever the broker's default is. */
+  readonly isSynced?: boolean
+  /** The topic is not deleted, because its broker is about to be. */
+  readonly keepsTopic?: boolean
+  /** Is told when the measured time starts and ends. */
+  readonly observer?: { start(): void, end(): void }
+}
+
 /** Called periodically with the progress from 0 to 1 and the current rate. */
 export type OnProgress = (share: number, messagesPerSecond: number) => void
 
-const warmUpMs = 2000
-const checkIntervalMs = 250
+/** It is short, because a broker may write gigabytes in a second beyond `messagesMax`. */
+const checkIntervalMs = 20
 /** The number of messages that are written before the consume workload starts. */
 const filledMessages = 1_000_000
 const filledBytesMax = 2 ** 28
@@ -54,24 +71,27 @@ const recordOverheadMax = 100
 
 export async function measure (
   target: LoadTarget,
-  options: BenchOptions,
+  options: RoundOptions,
   onProgress: OnProgress,
   signal: AbortSignal
-): Promise<Measured> {
+): Promise<Round> {
   const load: Load = { ...options.load, ...target, topic: `ringmq-bench-${uuidHex(cryptoRandom).slice(0, 8)}` }
-  if (load.work === 'jobs') return await run(load, load.brokers, options.durationMs, onProgress, signal)
+  if (load.work === 'jobs') return { ...unknownBroker, ...await run(load, load.brokers, options, onProgress, signal) }
   const cluster = openCluster(load)
   try {
     // Connect first, so that an unreachable broker does not also cause a failed attempt to delete the topic.
     await cluster.any()
     try {
-      await cluster.createTopic(load.topic, options.partitions, options.replicas, settingsFor(load))
+      await cluster.createTopic(load.topic, options.partitions, options.replicas, settingsFor(load, options))
       await cluster.topic(load.topic)
       if (load.work === 'consume') await fill(load, signal)
       const { brokers } = await (await cluster.any()).request(describeCluster, 0, {})
-      return await run(load, brokers, options.durationMs, onProgress, signal)
+      const facts = await brokerFacts(cluster, load, brokers)
+      return { ...facts, ...await run(load, brokers, options, onProgress, signal) }
     } finally {
-      await cluster.deleteTopic(load.topic).catch((error: unknown) => warnTopicLeft(load, error))
+      if (options.keepsTopic !== true) {
+        await cluster.deleteTopic(load.topic).catch((error: unknown) => warnTopicLeft(load, error))
+      }
     }
   } finally {
     cluster.close()
@@ -105,7 +125,10 @@ function warnTopicLeft ({ topic, targetFlags }: Load, error: unknown): void {
 /**
  * Returns topic settings that keep the benchmark's data from filling the disk and that allow the requested batch size.
  */
-function settingsFor ({ work, batch, valueBytes }: Load): Array<{ name: string, value: string }> {
+function settingsFor (
+  { work, batch, valueBytes }: Load,
+  { isSynced }: RoundOptions
+): Array<{ name: string, value: string }> {
   const batchBytes = batch * (valueBytes + recordOverheadMax)
   return [
     ...work === 'consume'
@@ -114,6 +137,7 @@ function settingsFor ({ work, batch, valueBytes }: Load): Array<{ name: string, 
         { name: 'retention.bytes', value: String(keptBytes) },
         { name: 'segment.bytes', value: String(keptBytes / 8) }
       ],
+    ...isSynced === true ? [{ name: 'flush.messages', value: '1' }] : [],
     ...batchBytes < defaultBatchBytesMax ? [] : [{ name: 'max.message.bytes', value: String(batchBytes) }]
   ]
 }
@@ -139,24 +163,31 @@ async function firstMessage (counts: SharedArrayBuffer, signal: AbortSignal): Pr
 async function run (
   load: Load,
   brokers: readonly HostPort[],
-  durationMs: number,
+  { warmUpMs, durationMs, messagesMax = Infinity, observer }: RoundOptions,
   onProgress: OnProgress,
   signal: AbortSignal
-): Promise<Measured> {
+): Promise<Omit<Round, keyof BrokerFacts>> {
   const cpu = await brokersCpu(brokers, load.credentials)
   return await withThreads(load, signal, async (counts, signal) => {
-    await firstMessage(counts, signal)
-    await setTimeout(warmUpMs, undefined, { signal })
-    const [before, cpuBefore, startedMs] = [Counted.now(counts), await cpu?.(), systemClock.monotonicMs()]
-    for (let passedMs = 0; passedMs < durationMs; passedMs = systemClock.monotonicMs() - startedMs) {
-      onProgress(passedMs / durationMs, Counted.now(counts).since(before).messages / Math.max(passedMs, 1) * 1000)
-      await setTimeout(Math.min(checkIntervalMs, durationMs - passedMs), undefined, { signal })
+    /** Lets the load run for `spanMs`, or until it has sent `messagesEnd` messages in all. */
+    const pass = async (offsetMs: number, spanMs: number, messagesEnd: number): Promise<[Counted, ms: number]> => {
+      const [before, startedMs] = [Counted.now(counts), systemClock.monotonicMs()]
+      for (;;) {
+        await setTimeout(checkIntervalMs, undefined, { signal })
+        const [counted, passedMs] = [Counted.now(counts).since(before), systemClock.monotonicMs() - startedMs]
+        onProgress(Math.min(1, (offsetMs + passedMs) / (warmUpMs + durationMs)), counted.messages / passedMs * 1000)
+        if (passedMs >= spanMs || before.messages + counted.messages >= messagesEnd) return [counted, passedMs]
+      }
     }
-    const counted = Counted.now(counts).since(before)
-    const seconds = (systemClock.monotonicMs() - startedMs) / 1000
+    await firstMessage(counts, signal)
+    await pass(0, warmUpMs, messagesMax / 2)
+    const cpuBefore = await cpu?.()
+    observer?.start()
+    const [counted, measuredMs] = await pass(warmUpMs, durationMs, messagesMax).finally(() => observer?.end())
+    const seconds = measuredMs / 1000
     const cores = cpu === undefined ? null : (await cpu() - cpuBefore!) / seconds
     const messagesPerSecond = counted.messages / seconds
-    return {
+    const measured = {
       messagesPerSecond,
       bytesPerSecond: counted.bytes / seconds,
       p50Ms: counted.latency(0.5),
@@ -165,6 +196,7 @@ async function run (
       cores,
       messagesPerCore: cores === null || cores === 0 ? null : messagesPerSecond / cores
     }
+    return { measured, measuredMs }
   })
 }
 

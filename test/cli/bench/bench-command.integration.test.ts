@@ -14,9 +14,9 @@ t.setTimeout(600_000)
 
 const broker = await openBroker(t, { jobsPort: await freePort() })
 process.env.RINGMQ_BROKER = broker.address
-const run = async (line: string): Promise<Output> => await runHere(t, line.split(' '))
+const run = async (line: string): Promise<Output> => await runHere(t, [...line.split(' '), '--warm-up', '0'])
 
-for (const line of examples(/^bench /)) {
+for (const line of examples(/^bench (?!scaling)/)) {
   t.test(line, async t => {
     // They measure for ten seconds and more as they stand.
     const [, work] = line.split(' ')
@@ -25,8 +25,21 @@ for (const line of examples(/^bench /)) {
     )
     t.equal(code, 0)
     t.match(stdout, /127\.0\.0\.1/)
+    t.match(stdout, /^workload .* of (100 B|1 KiB), \d+ per (request|batch)|"valueBytes": 100/m)
   })
 }
+
+t.test('a result states its workload, and the threads and durability of the broker', async t => {
+  const { address } = await openBroker(t, { threads: 2, logFlush: 'os' })
+  const { stdout } = await run(`bench produce --broker ${address} --duration 1s --size 123 --batch 7 --rate 700`)
+  t.strictSame(stdout.split('\n', 5), [
+    'workload  produce messages of 123 B, 7 per request, uncompressed, acks all',
+    'topic     4 partitions, 1 replica',
+    'client    1 thread, 1 connection, 5 requests in flight on each, 700 messages/s',
+    'time      1 s after a warm-up of 0 s',
+    `broker    ${address}: 2 threads, flush os (acknowledges before syncing)`
+  ])
+})
 
 t.test('two brokers are compared, and nothing stays there', async t => {
   const other = await openBroker(t)

@@ -1,0 +1,92 @@
+/** Runs `ringmq broker` on the loopback for one measurement, under a keeper process that cleans up after it. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync, rmSync } from 'node:fs'
+import { extname, join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
+import type { HostPort } from '../../../base/address.ts'
+import { cryptoRandom, uuidHex } from '../../../base/prng.ts'
+import { CliError, exitCode } from '../../failure.ts'
+import { plural } from '../../terminal/table.ts'
+import type { Plan } from './plan.ts'
+
+const host = '127.0.0.1'
+const startMsMax = 120_000
+const keptOutputMax = 8192
+/** A broker's connections fail a moment before its keeper reports that it has ended. */
+const endNoticeMs = 1000
+
+export async function withOwnBroker<T> (
+  threads: number,
+  plan: Plan,
+  signal: AbortSignal,
+  use: (address: HostPort) => Promise<T>
+): Promise<T> {
+  const name = `the broker with ${plural(threads, 'thread')}`
+  const folder = join(plan.dir, `ringmq-bench-${uuidHex(cryptoRandom).slice(0, 12)}`)
+  const entry = join(import.meta.dirname, `./keeper${extname(import.meta.filename)}`)
+  const keeper = spawn(process.execPath, [entry, folder, ...brokerArguments(threads, folder, plan)], {
+    // In a process group of its own, the keeper outlives a signal to the command's group.
+    detached: true,
+    windowsHide: true,
+    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^RINGMQ_/i.test(name)))
+  })
+  const ready = Promise.withResolvers<number>()
+  let output = ''
+  for (const stream of [keeper.stdout, keeper.stderr]) {
+    stream.setEncoding('utf8').on('data', (text: string) => {
+      const port = /is ready on \S+:(\d+)\n/.exec(output += text)?.[1]
+      if (port !== undefined) ready.resolve(Number(port))
+      output = output.slice(-keptOutputMax)
+    })
+  }
+  keeper.on('exit', code => {
+    if (code !== 0) killGroup(keeper.pid!)
+  })
+  // The broker shares the keeper's pipes, so they close when both have ended.
+  const closed = once(keeper, 'close')
+  const failed = closed.then(() => {
+    const reason = output.match(/(?<=^ringmq: ).*|^(\{|\w*Error|FATAL).*/gm)?.at(-1)
+    throw new CliError(`${name} ended unexpectedly${reason === undefined ? '' : `: ${reason}`}`)
+  })
+  const late = setTimeout(startMsMax, undefined, { signal: AbortSignal.any([signal]), ref: false }).then(() => {
+    throw new CliError(`${name} did not start within ${startMsMax / 1000} s`, exitCode.timedOut)
+  })
+  try {
+    return await use({ host, port: await Promise.race([ready.promise, failed, late]) })
+  } catch (error) {
+    if (!signal.aborted) await Promise.race([failed, setTimeout(endNoticeMs, undefined, { ref: false })])
+    throw error
+  } finally {
+    keeper.stdin.destroy()
+    await closed
+    // The folder is still there if the keeper itself was killed.
+    rmSync(folder, { recursive: true, force: true, maxRetries: 3 })
+  }
+}
+
+function brokerArguments (threads: number, folder: string, { flush, threadAddresses }: Plan): string[] {
+  const main = join(import.meta.dirname, '..', '..', `main${extname(import.meta.filename)}`)
+  // The first line has the flags of Node.js with which an installed broker runs.
+  const nodeFlags = readFileSync(main, 'utf8').split('\n', 1)[0]!.match(/--\S+/g) ?? []
+  const settings = {
+    threads,
+    'thread-addresses': threadAddresses,
+    'data-dir': folder,
+    'log-flush': flush,
+    'bind-addr': host,
+    'bind-port': 0,
+    'jobs-port': 0,
+    'http-console': 'off',
+    'logging-level': 'error'
+  }
+  return [...nodeFlags, main, 'broker', ...Object.entries(settings).map(([name, value]) => `--${name}=${value}`)]
+}
+
+function killGroup (leader: number): void {
+  try {
+    process.kill(-leader, 'SIGKILL')
+  } catch {
+    // The broker has ended too.
+  }
+}

@@ -1,0 +1,122 @@
+/** Turns the flags of `bench scaling` into its steps, and rejects what cannot be measured before a broker starts. */
+import { accessSync, constants, statfsSync, statSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, resolve } from 'node:path'
+import { formatBytes, parseSize } from '../../../base/text/units.ts'
+import { CliError, exitCode } from '../../failure.ts'
+import { reject } from '../../terminal/times.ts'
+import { type BenchFlags, benchOptions, wholeNumber } from '../options.ts'
+import { batchOf } from '../produce-load.ts'
+import type { RoundOptions } from '../round.ts'
+
+export interface ScalingFlags extends BenchFlags {
+  readonly clientThreads?: string
+  readonly threadAddresses?: boolean
+  readonly flush?: string
+  readonly dir?: string
+  readonly diskSpace?: string
+  readonly svg?: string
+}
+
+/** A number of broker threads, and the load for it. */
+export interface Step extends RoundOptions {
+  readonly brokerThreads: number
+}
+
+export interface Plan {
+  /** The cores that this process may use. */
+  readonly cores: number
+  readonly flush: string
+  readonly threadAddresses: boolean
+  readonly dir: string
+  readonly isDirInMemory: boolean
+  readonly diskBytesMax: number
+  /** In ascending order. They differ only in threads, partitions and connections. */
+  readonly steps: readonly Step[]
+}
+
+const brokerThreadsMax = 256
+const clientThreadsMax = 64
+const partitionsPerThread = 2
+const connectionsPerThread = 32
+/** A saturated disk can delay a response for many seconds. */
+const timeoutMs = 30_000
+/** TMPFS_MAGIC in statfs(2). */
+const tmpfsType = 0x01021994
+
+export function planScaling (flags: ScalingFlags, cores: number): Plan {
+  const { flush = 'os', threadAddresses = false, diskSpace = '16GiB' } = flags
+  if (flush !== 'os' && flush !== 'always') reject('--flush', flush, 'os or always')
+  const dir = resolve(flags.dir ?? tmpdir())
+  if (!isWritableFolder(dir)) reject('--dir', dir, 'an existing folder that you can write to')
+  if (flags.svg !== undefined && (!isWritableFolder(dirname(flags.svg)) || isWritableFolder(resolve(flags.svg)))) {
+    reject('--svg', flags.svg, 'a file in an existing folder that you can write to')
+  }
+  const { bavail, bsize, type } = statfsSync(dir)
+  const diskBytesMax = Math.min(
+    parseSize(diskSpace) ?? reject('--disk-space', diskSpace, 'a size such as 4GiB'),
+    bavail * bsize / 2
+  )
+  const counts = flags.threads?.split(',').map(text => wholeNumber('--threads', text.trim(), 1, 1, brokerThreadsMax)) ??
+    doublings(Math.min(cores, brokerThreadsMax))
+  const steps = [...new Set(counts)].sort((a, b) => a - b).map(threads => stepOf(threads, flags, cores))
+  const { load } = steps.at(-1)!
+  const batchBytes = batchOf(load).length
+  const inFlightBytes = load.connections * load.inFlight * batchBytes
+  // The warm-up and the measurement each need room for the requests in flight, and those at the end are written too.
+  if (3 * inFlightBytes > diskBytesMax) {
+    throw new CliError(
+      `this load needs at least ${formatBytes(3 * inFlightBytes)} in ${dir}, but may use ${
+        formatBytes(diskBytesMax)
+      }; ` +
+        'raise --disk-space, choose another --dir, or lower --connections',
+      exitCode.usage
+    )
+  }
+  const messagesMax = Math.floor((diskBytesMax - inFlightBytes) / batchBytes) * load.batch
+  return {
+    cores,
+    flush,
+    threadAddresses,
+    dir,
+    isDirInMemory: type === tmpfsType,
+    diskBytesMax,
+    steps: steps.map(step => ({ ...step, messagesMax, isSynced: flush === 'always' }))
+  }
+}
+
+const doublings = (last: number): number[] => [
+  ...Array.from({ length: Math.ceil(Math.log2(last)) }, (_, power) => 2 ** power),
+  last
+]
+
+function stepOf (brokerThreads: number, flags: ScalingFlags, cores: number): Step {
+  const options = benchOptions('produce', {
+    duration: '5s',
+    warmUp: '3s',
+    rounds: '1',
+    batch: '1',
+    partitions: String(partitionsPerThread * brokerThreads),
+    connections: String(connectionsPerThread * brokerThreads),
+    ...flags,
+    threads: '1'
+  }, timeoutMs)
+  const connections = Math.max(options.load.connections, options.partitions)
+  // The client takes the cores that the broker leaves. If those are too few, the two have to compete.
+  const spare = Math.max(cores - brokerThreads, Math.ceil(Math.min(brokerThreads, cores) / 2))
+  const fallback = Math.min(2 * brokerThreads, spare, clientThreadsMax)
+  const threads = Math.min(
+    connections,
+    wholeNumber('--client-threads', flags.clientThreads, fallback, 1, clientThreadsMax)
+  )
+  return { ...options, brokerThreads, load: { ...options.load, work: 'saturate', threads, connections } }
+}
+
+function isWritableFolder (path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK)
+    return statSync(path).isDirectory()
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,133 @@
+/** Presents the results of `bench scaling`, always together with their workload. */
+import { cpus } from 'node:os'
+import { version } from '../../../base/package-version.ts'
+import { formatBytes } from '../../../base/text/units.ts'
+import { plural, Table } from '../../terminal/table.ts'
+import type { BrokerFacts } from '../broker-facts.ts'
+import type { Measured } from '../round.ts'
+import { brokerText, flushText, short, timeText, whole, workText } from '../wording.ts'
+import type { Panel } from './chart.ts'
+import type { Limit } from './limit.ts'
+import type { Plan, Step } from './plan.ts'
+
+export interface Result extends Measured, BrokerFacts {
+  /** `RingMQ`, or the address of the compared broker. */
+  readonly broker: string
+  readonly isCompared: boolean
+  readonly partitions: number
+  readonly connections: number
+  readonly clientThreads: number
+  readonly clientCores: number
+  /** The cores that other programs and the kernel kept busy, or null if that is unknown. */
+  readonly otherCores: number | null
+  readonly measuredMs: number
+  readonly limit: Limit
+}
+
+const explanations: Readonly<Record<Limit, string>> = {
+  broker: "The broker's threads were saturated, so this is their full rate.",
+  cores: 'The machine had no core left for broker and client. Go by the rate per core.',
+  client: 'The client was saturated, not the broker. Raise --client-threads.',
+  disk: 'The broker waited for the disk. Try a faster one with --dir, or more --connections.',
+  uneven: 'Some broker threads were saturated while others idled. Raise --partitions.',
+  load: 'Nothing was saturated. Raise --connections or --in-flight.',
+  unknown: 'The client and this machine had time left, but the broker did not show what it waited for.'
+}
+
+/** Other work on more than this share of the cores deserves a note. */
+const otherShareMax = 0.2
+
+const processor = (): string => cpus()[0]?.model.trim() ?? process.arch
+
+export function headingOf ({ steps, cores, flush, threadAddresses, dir, isDirInMemory, diskBytesMax }: Plan): string[] {
+  const first = steps[0]!
+  const each = (noun: string, count: (step: Step) => number): string =>
+    new Set(steps.map(count)).size === 1 ? plural(count(first), noun) : `${steps.map(count).join('/')} ${noun}s`
+  return [
+    `machine   ${plural(cores, 'core')}, ${processor()}, ${process.platform}, Node.js ${process.versions.node}`,
+    `brokers   RingMQ ${version}, ${each('thread', step => step.brokerThreads)}` +
+    `${threadAddresses ? ' with addresses' : ''}, ${flushText(flush)}`,
+    `workload  ${workText(first)}`,
+    `topic     ${each('partition', step => step.partitions)}, 1 replica`,
+    `client    ${each('thread', step => step.load.threads)}, ${each('connection', step => step.load.connections)}, ` +
+    `${plural(first.load.inFlight, 'request')} in flight on each`,
+    `data      up to ${formatBytes(diskBytesMax)} in ${dir}${isDirInMemory ? ', which is in memory' : ''}`,
+    `time      ${timeText(first)}`
+  ]
+}
+
+export function jsonOf ({ steps, cores, ...settings }: Plan, results: readonly Result[]): object {
+  const { load: { valueBytes, batch, inFlight, compression }, durationMs, warmUpMs, rounds, replicas } = steps[0]!
+  const machine = { cores, processor: processor(), platform: process.platform, node: process.versions.node }
+  const workload = { work: 'produce', valueBytes, batch, inFlight, acks: 'all', compression, replicas }
+  return { version, machine, ...workload, durationMs, warmUpMs, rounds, ...settings, results }
+}
+
+const labelOf = ({ isCompared, broker, brokerThreads }: Result): string =>
+  isCompared ? broker : plural(brokerThreads!, 'thread')
+
+const known = (value: number | null, format: (value: number) => string): string =>
+  value === null ? 'unknown' : format(value)
+
+export function tableOf (results: readonly Result[]): string {
+  const table = new Table(['broker', 'messages/s', 'bytes/s', 'cores busy', 'per core', 'p99 ms', 'limit'])
+  for (const result of results) {
+    table.push([
+      labelOf(result),
+      whole(result.messagesPerSecond),
+      formatBytes(Math.round(result.bytesPerSecond)),
+      known(result.cores, cores => cores.toFixed(2)),
+      known(result.messagesPerCore, whole),
+      short(result.p99Ms),
+      result.limit
+    ])
+  }
+  return table.toString()
+}
+
+export function panelsOf (results: readonly Result[]): Panel[] {
+  const panel = (title: string, name: keyof Measured, format: (value: number) => string): Panel => ({
+    title,
+    bars: results.map((result, index) => {
+      const [value, first] = [result[name], results[0]![name]]
+      const factor = index > 0 && value !== null && first ? `  × ${(value / first).toFixed(2)}` : ''
+      const limit = name === 'messagesPerSecond' && result.limit !== 'broker' ? `  limit: ${result.limit}` : ''
+      return {
+        label: labelOf(result),
+        value: value ?? 0,
+        text: known(value, format) + factor + limit,
+        isCompared: result.isCompared
+      }
+    })
+  })
+  return [
+    panel('Messages per second', 'messagesPerSecond', whole),
+    panel('Messages per second and busy core', 'messagesPerCore', whole),
+    panel('p99 latency in ms at that rate (lower is better)', 'p99Ms', short)
+  ]
+}
+
+export const legendOf = (results: readonly Result[]): string[] =>
+  Array.from(new Set(results.map(({ limit }) => limit)), limit => `Limit "${limit}": ${explanations[limit]}`)
+
+/** Returns what a reader must know before trusting the figures. */
+export function notesOf ({ steps, cores, flush, isDirInMemory }: Plan, results: readonly Result[]): string[] {
+  const notes = results.filter(({ measuredMs }) => measuredMs < steps[0]!.durationMs).map(result =>
+    `The run with ${labelOf(result)} used up its --disk-space, and was measured for only ${
+      short(result.measuredMs / 1000)
+    } s.`
+  )
+  const otherCores = Math.max(...results.map(result => result.otherCores ?? 0))
+  if (otherCores > otherShareMax * cores) {
+    notes.push(`Other programs and the kernel kept up to ${otherCores.toFixed(1)} cores busy, which lowers the rates.`)
+  }
+  if (isDirInMemory && flush === 'always') notes.push('Syncs cost nothing in memory. Choose a disk with --dir.')
+  const other = results.find(({ isCompared }) => isCompared)
+  if (other === undefined) return notes
+  notes.push(`${other.broker} got the same loads as RingMQ: ${brokerText(other)}.`)
+  if (other.flush !== null && other.flush !== flush) notes.push('The brokers differ in durability; see --flush.')
+  if (other.cores === null) {
+    notes.push('Its CPU time is known only if it runs as your user, directly on this Linux machine.')
+  }
+  return notes
+}

@@ -1,0 +1,151 @@
+/** `ringmq bench scaling` measures a fresh broker for each number of threads, and another broker beside each. */
+import { writeFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { formatAddress, type HostPort } from '../../../base/address.ts'
+import { brokerNodeProblem } from '../../../base/node-version.ts'
+import { brokerFlag } from '../../command-line.ts'
+import { CliError, describeFailure } from '../../failure.ts'
+import { printJson, printLine, printNote } from '../../terminal/output.ts'
+import { showProgress } from '../../terminal/progress.ts'
+import { StopSignal } from '../../terminal/stop-signal.ts'
+import { plural } from '../../terminal/table.ts'
+import type { LoadTarget } from '../load.ts'
+import { measure, type OnProgress, reach } from '../round.ts'
+import { whole } from '../wording.ts'
+import { svgChart, textChart } from './chart.ts'
+import { limitOf, UsageWatch } from './limit.ts'
+import { withOwnBroker } from './own-broker.ts'
+import { type Plan, planScaling, type ScalingFlags, type Step } from './plan.ts'
+import { headingOf, jsonOf, legendOf, notesOf, panelsOf, type Result, tableOf } from './report.ts'
+
+/** A row of the table, with a result for each round so far. */
+interface Row {
+  readonly step: Step
+  /** The compared broker, or undefined for one that the command starts. */
+  readonly other: readonly HostPort[] | undefined
+  readonly rounds: Result[]
+}
+
+/** A JVM compiles for much longer than V8, so the compared broker first gets this many warm-ups in one. */
+const comparedWarmUps = 10
+const chartColumnsMax = 100
+
+export async function benchScaling (flags: ScalingFlags): Promise<void> {
+  if (brokerNodeProblem !== undefined) throw new CliError(brokerNodeProblem)
+  const plan = planScaling(flags, availableParallelism())
+  const { compare } = plan.steps[0]!
+  if (compare !== undefined) {
+    await reach(targetOf(compare), plan.steps[0]!).catch((error: unknown) => {
+      const { text, code } = describeFailure(error)
+      throw new CliError(`--compare needs a running broker without TLS or login: ${text}`, code)
+    })
+  }
+  const others = compare === undefined ? [undefined] : [undefined, compare]
+  const rows = plan.steps.flatMap(step => others.map((other): Row => ({ step, other, rounds: [] })))
+  if (flags.json !== true) headingOf(plan).forEach(printLine)
+  try {
+    await measureAll(rows, plan)
+  } finally {
+    // The rows that were finished before Ctrl-C or a failure are still worth having.
+    const results = rows.flatMap(({ rounds }) => medianOf(rounds) ?? [])
+    if (results.length > 0) print(results, plan, flags)
+  }
+}
+
+const targetOf = (brokers: readonly HostPort[]): LoadTarget => ({
+  brokers,
+  credentials: {},
+  targetFlags: brokerFlag(brokers.map(formatAddress))
+})
+
+/** Returns a whole round, so that a row's figures and its limit belong together. */
+const medianOf = (rounds: readonly Result[]): Result | undefined =>
+  rounds.toSorted((a, b) => a.messagesPerSecond - b.messagesPerSecond)[(rounds.length - 1) >> 1]
+
+/** The rows take turns in each round, so that other load on the machine affects them equally. */
+async function measureAll (rows: readonly Row[], plan: Plan): Promise<void> {
+  const first = plan.steps[0]!
+  const runs = Array.from({ length: first.rounds }, () => rows).flat()
+  if (first.compare !== undefined) {
+    const step = { ...first, warmUpMs: 0, durationMs: Math.max(1, comparedWarmUps * first.warmUpMs) }
+    runs.unshift({ step, other: first.compare, rounds: [] })
+  }
+  const stop = new StopSignal()
+  const progress = await showProgress('[{bar}] {percentage} %  {status}', runs.length, { status: 'starting' })
+  try {
+    for (const [index, row] of runs.entries()) {
+      const { step, other } = row
+      const name = rows.includes(row)
+        ? other?.map(formatAddress).join() ?? plural(step.brokerThreads, 'thread')
+        : 'warming up'
+      const onProgress: OnProgress = (share, rate) =>
+        progress?.update(index + share, { status: `${name}: ${whole(rate)}/s` })
+      const run = async (...brokers: HostPort[]): Promise<Result> =>
+        await measureRow(row, brokers, plan, onProgress, stop.signal)
+      stop.signal.throwIfAborted()
+      row.rounds.push(
+        await (other === undefined ? withOwnBroker(step.brokerThreads, plan, stop.signal, run) : run(...other))
+      )
+    }
+    progress?.update(runs.length, { status: 'done' })
+  } catch (error) {
+    throw stop.code === undefined ? error : new CliError('stopped', stop.code)
+  } finally {
+    progress?.stop()
+    stop.release()
+  }
+}
+
+async function measureRow (
+  { step, other }: Row,
+  brokers: readonly HostPort[],
+  plan: Plan,
+  onProgress: OnProgress,
+  signal: AbortSignal
+): Promise<Result> {
+  const isCompared = other !== undefined
+  const observer = new UsageWatch(isCompared ? undefined : brokers[0])
+  const round = await measure(targetOf(brokers), { ...step, observer, keepsTopic: !isCompared }, onProgress, signal)
+  const { measured, measuredMs, flush } = round
+  const { brokerThreads } = isCompared ? round : step
+  const { threads: clientThreads, connections } = step.load
+  const usage = observer.usage!
+  const otherCores = plan.cores - usage.idleCores - usage.clientCores - (measured.cores ?? NaN)
+  return {
+    broker: isCompared ? brokers.map(formatAddress).join() : 'RingMQ',
+    isCompared,
+    brokerThreads,
+    flush,
+    partitions: step.partitions,
+    connections,
+    clientThreads,
+    measuredMs,
+    ...measured,
+    clientCores: usage.clientCores,
+    otherCores: Number.isFinite(otherCores) ? Math.max(0, otherCores) : null,
+    limit: limitOf({
+      ...usage,
+      machineCores: plan.cores,
+      clientThreads,
+      brokerThreads,
+      brokerCores: measured.cores,
+      isSynced: flush === 'always'
+    })
+  }
+}
+
+function print (results: readonly Result[], plan: Plan, { json, svg }: ScalingFlags): void {
+  const panels = panelsOf(results)
+  const notes = notesOf(plan, results)
+  const footer = [...legendOf(results), ...notes]
+  if (json === true) {
+    printJson(jsonOf(plan, results))
+    notes.forEach(printNote)
+  } else {
+    console.log(
+      `\n${tableOf(results)}\n\n${textChart(panels, Math.min(process.stdout.columns || 80, chartColumnsMax))}\n`
+    )
+    footer.forEach(printLine)
+  }
+  if (svg !== undefined) writeFileSync(svg, svgChart(panels, [...headingOf(plan), '', ...footer]))
+}
