@@ -90,6 +90,8 @@ export class Cluster {
   #nodes = new Map<number, HostPort>()
   /** The shared connections, one for each address. */
   readonly #connections = new Map<string, Connection>()
+  /** The connections for stalled partitions, one for each address. */
+  readonly #forStalled = new Map<string, Connection>()
   /** The dedicated connections, each of which has a single user. */
   #dedicated: Connection[] = []
   readonly #closed = new AbortController()
@@ -169,10 +171,15 @@ export class Cluster {
     throw failure
   }
 
-  /** Returns the shared connection to a broker, at its address in the latest metadata. @throws ConnectionError */
-  async to (node: number): Promise<Connection> {
+  /**
+   * Returns the shared connection to a broker, at its address in the latest metadata.
+   * @param isStalled  selects a second connection, for a partition whose last request timed out in the broker.
+   *   Responses come in order, so each further attempt would hold up all other partitions.
+   * @throws ConnectionError
+   */
+  async to (node: number, isStalled = false): Promise<Connection> {
     const { address, namedAs } = this.#addressOf(node)
-    return await this.#connect(address, namedAs)
+    return await this.#connect(address, namedAs, isStalled ? this.#forStalled : this.#connections)
   }
 
   /**
@@ -238,17 +245,17 @@ export class Cluster {
     return this.#connections.get(formatAddress(address))?.isOpen === false
   }
 
-  #connect (address: HostPort, node?: number): Promise<Connection> {
+  #connect (address: HostPort, node?: number, pool = this.#connections): Promise<Connection> {
     if (this.closed.aborted) return Promise.reject(new ClosedError())
     const name = formatAddress(address)
-    let connection = this.#connections.get(name)
+    let connection = pool.get(name)
     if (connection === undefined || !connection.isOpen) {
       const { responseTimeoutMs: silenceMs, timeoutMs } = this
       connection = this.#dial(address, node, { silenceMs, timeoutMs: Math.max(timeoutMs, silenceMs) })
       // Move the entry to the end of the map, so that `any` tries older connections first. A new connection looks
       // healthy even if its broker is frozen.
-      this.#connections.delete(name)
-      this.#connections.set(name, connection)
+      pool.delete(name)
+      pool.set(name, connection)
     }
     return connection.opened()
   }
@@ -483,7 +490,9 @@ export class Cluster {
   /** Closes all connections without waiting. Requests in flight fail with a {@link ClosedError}. */
   close (): void {
     this.#closed.abort(new ClosedError())
-    for (const connection of [...this.#connections.values(), ...this.#dedicated]) connection.close()
+    for (const pool of [this.#connections, this.#forStalled, this.#dedicated]) {
+      for (const connection of [...pool.values()]) connection.close()
+    }
   }
 }
 

@@ -31,7 +31,6 @@ import { connectionClosed, connectionOpened } from '../tracing/diagnostics.ts'
 const responseBytesMax = 2 ** 30
 /** The maximum number of array elements in a response. It suffices for all replicas of a large cluster. */
 const responseElementsMax = 2 ** 24
-const writerBytes = 1024
 /** TCP keep-alive probes keep an idle connection in the tables of firewalls and NATs, and detect a dead peer. */
 const keepAliveMs = 60_000
 /** The longest pause for one throttle time, so that a wrong value cannot block a connection for days. */
@@ -85,7 +84,7 @@ export class Connection {
   readonly #session: LoginSession | undefined
   /** Undefined only until a dial has ended, before which nothing is sent. */
   #socket: Socket | undefined
-  #writer = new Writer(writerBytes)
+  #writer = new Writer()
   /** The requests in flight, oldest first. Callers bound their number by waiting for responses before sending more. */
   readonly #waiting: Waiting[] = []
   /** The requests that are held back, oldest first. Callers count them as in flight. */
@@ -332,7 +331,7 @@ export class Connection {
     try {
       writeRequest(this.#writer, api, version, { correlationId, clientId: this.#clientId }, request)
     } catch (error) {
-      this.#writer = new Writer(writerBytes) // the old writer holds a partial request
+      this.#writer = new Writer() // the old writer holds a partial request
       throw error
     }
     const parts = this.#writer.finish()

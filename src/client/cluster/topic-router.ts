@@ -5,8 +5,15 @@ import { BrokerError, lookupFailure, topicError } from '../errors/broker-error.t
 import type { Cluster, SizeLimit, TopicInfo } from './cluster.ts'
 import type { Connection } from './connection.ts'
 import { isRetriable, type Outage, retrying } from '../deadlines.ts'
+import { RequestSizes } from './request-sizes.ts'
 
 export type KnownTopic = TopicInfo & SizeLimit
+
+/** The connection to a partition's leader, and the metadata that named this leader. */
+export interface Route {
+  readonly connection: Connection
+  readonly topic: KnownTopic
+}
 
 /** Cached metadata expires after this time, because partitions may have been added. */
 const ageMsMax = 300_000
@@ -16,6 +23,7 @@ export const unknownMsMax = 1000
 
 export class TopicRouter {
   readonly cluster: Cluster
+  readonly sizes = new RequestSizes()
   /** The cached topics by name, oldest first. */
   readonly #known = new Map<string, { readonly topic: KnownTopic, readonly sinceMs: number }>()
   /** The lookups in flight, keyed by topic name and by whether the topic may be created. */
@@ -122,16 +130,13 @@ export class TopicRouter {
   /**
    * Returns the connection to a partition's leader.
    * @param isAgain  whether this is a retry, which bypasses the cached metadata
+   * @param isStalled  see {@link Cluster.to}
    */
-  async leaderOf (
-    name: string,
-    partition: number,
-    isAgain: boolean
-  ): Promise<{ connection: Connection, topic: KnownTopic }> {
+  async leaderOf (name: string, partition: number, isAgain: boolean, isStalled: boolean): Promise<Route> {
     const topic = (isAgain ? undefined : this.get(name)) ?? await this.find(name, false)
     const leader = topic.partitions[partition]?.leader ?? -1
     if (leader < 0) throw topicError(name, ErrorCode.LEADER_NOT_AVAILABLE, `partition ${partition} has no leader`)
-    return { topic, connection: await this.cluster.to(leader) }
+    return { topic, connection: await this.cluster.to(leader, isStalled) }
   }
 
   /**
@@ -149,17 +154,24 @@ export class TopicRouter {
     outage?: Outage
   ): Promise<T> {
     let attempts = 0
+    let isStalled = isStall(outage?.failure)
     return await retrying(
       this.cluster.timeoutMs,
       async inTime => {
-        const { connection, topic } = await inTime(this.leaderOf(name, partition, attempts++ > 0))
+        const { connection, topic } = await inTime(this.leaderOf(name, partition, attempts++ > 0, isStalled))
         return await inTime(request(connection, topic))
       },
-      error => error instanceof BrokerError ? error.canRetry : canRepeat && isRetriable(error),
+      error => {
+        isStalled ||= isStall(error)
+        return error instanceof BrokerError ? error.canRetry : canRepeat && isRetriable(error)
+      },
       outage
     )
   }
 }
+
+/** Whether the broker gave up waiting for a partition. */
+export const isStall = (error: unknown): boolean => error instanceof BrokerError && error.code === 'REQUEST_TIMED_OUT'
 
 const isUnknown = (error: unknown): boolean =>
   error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION'

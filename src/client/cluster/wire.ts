@@ -14,7 +14,16 @@ import type { TopicIds } from './topic-ids.ts'
 const produceVersions = { byName: 9, byId: 13 }
 const fetchVersions = { byName: 12, byId: 13 }
 
+/** One topic of a request or response. The API's version decides whether the name or the id identifies it. */
+export interface TopicPart<Partition> {
+  readonly name: string
+  readonly topicId: string
+  readonly partitions: readonly Partition[]
+}
+
 export interface ProduceResult {
+  /** The number of the partition. */
+  readonly index: number
   readonly errorCode: number
   readonly errorMessage: string | null
   readonly baseOffset: number
@@ -25,35 +34,39 @@ export interface ProduceResult {
 }
 
 export interface ProduceOptions {
-  readonly topic: string
-  readonly partition: number
   readonly acks: number
   readonly timeoutMs: number
   readonly transactionalId?: string | undefined
   /** The Produce version. From version 12 on, a partition joins the transaction implicitly with its first batch. */
   readonly version?: number
-  /** The expected topic id, which makes the broker reject the batch for a recreated topic. */
-  readonly topicId?: string | undefined
   readonly countsDuplicates?: boolean
 }
 
-/** Sends one batch to one partition. With acks=0 there is no response, and the result is undefined. */
-export async function produceBatch (
+/**
+ * Sends at most one batch to each partition. With acks=0 there is no response, and the result is undefined.
+ * @param topics  either all or none have an id, which makes the broker reject the batches for a recreated topic
+ */
+export function produceBatches (
   connection: Connection,
   options: ProduceOptions,
-  batch: Uint8Array
+  topics: ReadonlyArray<TopicPart<{ readonly index: number, readonly records: Uint8Array }>>
+): Promise<{ readonly topics: ReadonlyArray<TopicPart<ProduceResult>> } | undefined> {
+  const { acks, timeoutMs, transactionalId = null, countsDuplicates = false } = options
+  const { version = topics[0]!.topicId === zeroUuid ? produceVersions.byName : produceVersions.byId } = options
+  const request = { transactionalId, acks, timeoutMs, countsDuplicates, topics }
+  return acks === 0
+    ? connection.tell(produce, version, request) as Promise<undefined>
+    : connection.request(produce, version, request)
+}
+
+/** Like {@link produceBatches}, for one batch. */
+export async function produceBatch (
+  connection: Connection,
+  options: ProduceOptions & { readonly topic: string, readonly partition: number },
+  records: Uint8Array
 ): Promise<ProduceResult | undefined> {
-  const { topic, partition, acks, timeoutMs, transactionalId, topicId = zeroUuid, countsDuplicates = false } = options
-  const { version = topicId === zeroUuid ? produceVersions.byName : produceVersions.byId } = options
-  const request = {
-    transactionalId: transactionalId ?? null,
-    acks,
-    timeoutMs,
-    countsDuplicates,
-    topics: [{ name: topic, topicId, partitions: [{ index: partition, records: batch }] }]
-  }
-  if (acks === 0) return await connection.tell(produce, version, request) as undefined
-  return (await connection.request(produce, version, request)).topics[0]?.partitions[0]
+  const topics = [{ name: options.topic, topicId: zeroUuid, partitions: [{ index: options.partition, records }] }]
+  return (await produceBatches(connection, options, topics))?.topics[0]?.partitions[0]
 }
 
 export interface FetchPosition {

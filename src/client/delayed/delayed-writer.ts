@@ -26,6 +26,8 @@ import type { Partitioner } from '../producer/producer-options.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { traceSend, tracesSends } from '../tracing/tracing.ts'
 import { isForgotten, isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
+import { SharedRequests } from '../producer/shared-requests.ts'
+import type { PartitionResponse } from '../cluster/partition-request.ts'
 
 export interface Delay extends DelayConditions {
   /** The header that sets the delivery time, or that names the transaction of a half message. */
@@ -63,7 +65,7 @@ const roundsMax = 2 * ownIdsMax
 export class DelayedWriter {
   readonly #router: TopicRouter
   readonly #admission: Admission
-  readonly #api: typeof delayedProduce | typeof halfPrepare
+  readonly #requests: SharedRequests<PartitionResponse<typeof delayedProduce>>
   readonly #accumulators = new Accumulators<Batch, Stored>(() => {
     this.#producer = undefined
   })
@@ -84,7 +86,11 @@ export class DelayedWriter {
     this.#mark = mark
     this.#partitioner = partitioner
     this.#choice = new PartitionChoice(partitioner)
-    this.#api = api
+    const timeoutMs = brokerTimeoutMs(router.cluster.responseTimeoutMs)
+    this.#requests = new SharedRequests(
+      router.sizes,
+      (connection, topics) => requestExtension(connection, api, { timeoutMs, topics })
+    )
     this.#router = router
     this.#admission = admission
   }
@@ -180,7 +186,7 @@ export class DelayedWriter {
           }
           topicId = id
           this.#mark?.(topic, records)
-          return await this.#store(connection, topic, id, partition, records)
+          return await this.#store(connection, topic, id, partition, records, attempts === 1 ? builder.targetBytes : 0)
         }, outage)
         if (stored.rejection === undefined) sequence.advance(builder.count)
         return stored
@@ -207,15 +213,11 @@ export class DelayedWriter {
     topic: string,
     topicId: string,
     partition: number,
-    records: Uint8Array
+    records: Uint8Array,
+    sharedBytesMax: number
   ): Promise<Sent> {
-    const request = {
-      timeoutMs: brokerTimeoutMs(this.#router.cluster.responseTimeoutMs),
-      topics: [{ topicId: topicId.replaceAll('-', ''), partitions: [{ index: partition, records }] }]
-    }
-    const { errorCode, errorMessage, badRecord, baseOffset } = (await requestExtension(connection, this.#api, request))
-      .topics[0]!
-      .partitions[0]!
+    const ready = { topic, topicId: topicId.replaceAll('-', ''), index: partition, records, sharedBytesMax }
+    const { errorCode, errorMessage, badRecord, baseOffset } = (await this.#requests.request(connection, ready))!
     const rejection = errorCode === 0
       ? undefined
       : topicError(topic, errorCode, errorMessage, 'Write', this.#router.cluster.username)

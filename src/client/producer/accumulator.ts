@@ -15,6 +15,8 @@ import { fillingShare, hasTimeToRetry, isRetriable, type Outage } from '../deadl
 export interface QueuedBatch<Batch, Result> {
   readonly batch: Batch
   readonly response: Promise<Result>
+  /** The value of `response`, if it is known already. It saves the caller an `await`. */
+  readonly result?: Result | undefined
 }
 
 /** Accumulates the calls for one partition. A caller adds to a batch, and then awaits that batch's response. */

@@ -30,11 +30,20 @@ const transactionalFlag = 0x10
  */
 const timestampDeltaMax = 2 ** 30
 
+/** Every header is assembled here and then copied, which is much cheaper than a Buffer's checked writes. */
+const headerBytes = new Uint8Array(batchHeaderBytes)
+const header = new DataView(headerBytes.buffer)
+
+function setInt64 (at: number, value: number): void {
+  header.setInt32(at, Math.floor(value / 2 ** 32))
+  header.setUint32(at + 4, value >>> 0)
+}
+
 /** Changes the header of an encoded batch, outside its checksum, before it is sent. */
 export type MarkBatch = (topic: string, batch: Uint8Array) => void
 
 export class BatchBuilder {
-  readonly #target: number
+  readonly targetBytes: number
   #bytes: Buffer
   #at = batchHeaderBytes
   #count = 0
@@ -44,7 +53,7 @@ export class BatchBuilder {
 
   /** @param targetBytes  the size at which a batch is full; a single record may exceed it */
   constructor (targetBytes: number, baseTimestamp?: number) {
-    this.#target = targetBytes
+    this.targetBytes = targetBytes
     this.#baseTimestamp = baseTimestamp
     this.#bytes = Buffer.allocUnsafeSlow(Math.min(targetBytes, bytesMin))
   }
@@ -71,7 +80,7 @@ export class BatchBuilder {
     const valueBytes = typeof value === 'string' ? Buffer.byteLength(value) : value?.length ?? -1
     const needed = recordOverheadMax + (key?.length ?? 0) + Math.max(valueBytes, 0) + headers.length
     const base = this.#baseTimestamp ??= nowMs
-    if (this.#count > 0 && (this.#at + needed > this.#target || Math.abs(nowMs - base) > timestampDeltaMax)) {
+    if (this.#count > 0 && (this.#at + needed > this.targetBytes || Math.abs(nowMs - base) > timestampDeltaMax)) {
       return false
     }
     if (this.#at + needed > this.#bytes.length) this.#grow(this.#at + needed)
@@ -108,8 +117,8 @@ export class BatchBuilder {
   #divide (isFirst: (index: number) => boolean): [BatchBuilder, BatchBuilder] {
     const base = this.#baseTimestamp!
     const parts: [BatchBuilder, BatchBuilder] = [
-      new BatchBuilder(this.#target, base),
-      new BatchBuilder(this.#target, base)
+      new BatchBuilder(this.targetBytes, base),
+      new BatchBuilder(this.targetBytes, base)
     ]
     const block = new HeaderBlock()
     for (const { offsetDelta, timestampDelta, key, value, headers } of readRecords(
@@ -131,18 +140,18 @@ export class BatchBuilder {
       batch = Buffer.allocUnsafeSlow(batchHeaderBytes + packed.length)
       batch.set(packed, batchHeaderBytes)
     }
-    batch.writeBigInt64BE(0n, 0)
-    batch.writeInt32BE(batch.length - batchPrefixBytes, 8)
-    batch.writeInt32BE(-1, 12)
-    batch.writeInt8(batchMagic, 16)
-    batch.writeInt16BE(isTransactional ? codec | transactionalFlag : codec, 21)
-    batch.writeInt32BE(this.#count - 1, 23)
-    batch.writeBigInt64BE(BigInt(this.#baseTimestamp ?? 0), 27)
-    batch.writeBigInt64BE(BigInt(this.#maxTimestamp), 35)
-    batch.writeBigInt64BE(BigInt(producer?.producerId ?? -1), 43)
-    batch.writeInt16BE(producer?.epoch ?? -1, 51)
-    batch.writeInt32BE(producer === undefined ? -1 : baseSequence, 53)
-    batch.writeInt32BE(this.#count, 57)
+    header.setInt32(8, batch.length - batchPrefixBytes)
+    header.setInt32(12, -1)
+    header.setInt8(16, batchMagic)
+    header.setInt16(21, isTransactional ? codec | transactionalFlag : codec)
+    header.setInt32(23, this.#count - 1)
+    setInt64(27, this.#baseTimestamp ?? 0)
+    setInt64(35, this.#maxTimestamp)
+    setInt64(43, producer?.producerId ?? -1)
+    header.setInt16(51, producer?.epoch ?? -1)
+    header.setInt32(53, producer === undefined ? -1 : baseSequence)
+    header.setInt32(57, this.#count)
+    batch.set(headerBytes)
     batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
     return batch
   }
@@ -151,11 +160,11 @@ export class BatchBuilder {
     this.#at = batchHeaderBytes
     this.#count = 0
     this.#baseTimestamp = undefined
-    if (this.#bytes.length > this.#target) this.#bytes = Buffer.allocUnsafeSlow(this.#target)
+    if (this.#bytes.length > this.targetBytes) this.#bytes = Buffer.allocUnsafeSlow(this.targetBytes)
   }
 
   #grow (needed: number): void {
-    const larger = Buffer.allocUnsafeSlow(Math.max(needed, Math.min(2 * this.#bytes.length, this.#target)))
+    const larger = Buffer.allocUnsafeSlow(Math.max(needed, Math.min(2 * this.#bytes.length, this.targetBytes)))
     larger.set(this.#bytes.subarray(0, this.#at))
     this.#bytes = larger
   }

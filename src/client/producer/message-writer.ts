@@ -244,7 +244,7 @@ async function locate (
   let last: Placed['queued'] | undefined
   let response: BatchResponse | Error = -1
   for (const { queued, sent } of placed) {
-    if (queued !== last) response = await queued.response.catch(asError)
+    if (queued !== last) response = queued.result ?? await queued.response.catch(asError)
     last = queued
     const offset = typeof response === 'number'
       ? offsetFrom(response, sent.offset)

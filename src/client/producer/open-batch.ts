@@ -15,16 +15,16 @@ interface Split {
   readonly second: Promise<BatchResponse>
 }
 
-export interface OpenBatch extends QueuedBatch<BatchBuilder, BatchResponse> {
-  readonly resolve: (response: BatchResponse) => void
-  readonly reject: (error: unknown) => void
+export class OpenBatch implements QueuedBatch<BatchBuilder, BatchResponse> {
+  readonly batch: BatchBuilder
+  result: BatchResponse | undefined
   /** Whether the batch is closed to further records. */
-  isFull: boolean
+  isFull = false
   /** Whether the batch has finished lingering. */
-  isDue: boolean
+  isDue = false
   /** The encoded batch, or undefined until it has been given sequence numbers. */
   records: Buffer | undefined
-  sequence: number
+  sequence = 0
   /** The time after which the batch is no longer retried. It is undefined while the batch lingers. */
   deadlineMs: number | undefined
   /** The error of the last attempt. */
@@ -32,8 +32,29 @@ export interface OpenBatch extends QueuedBatch<BatchBuilder, BatchResponse> {
   /** The record index at which to split the batch after a rejection, or undefined if splitting cannot help. */
   badRecord: number | undefined
   /** Whether a failed attempt may have stored the batch. */
-  mayBeStored: boolean
-  hasNewEpoch: boolean
+  mayBeStored = false
+  hasNewEpoch = false
+  /** It is created on demand, because a call with many batches usually waits for only one of each request. */
+  #waiting: PromiseWithResolvers<BatchResponse> | undefined
+
+  constructor (batch: BatchBuilder) {
+    this.batch = batch
+  }
+
+  get response (): Promise<BatchResponse> {
+    if (this.result !== undefined) return Promise.resolve(this.result)
+    return (this.#waiting ??= Promise.withResolvers()).promise
+  }
+
+  resolve (result: BatchResponse): void {
+    this.result = result
+    this.#waiting?.resolve(result)
+  }
+
+  reject (error: unknown): void {
+    this.response.catch(() => {}) // the batch's callers handle the error
+    this.#waiting?.reject(error)
+  }
 }
 
 /** The retriable errors that a broker returns before it has written anything. */
@@ -44,26 +65,6 @@ const unstored: ReadonlySet<string> = new Set([
   'UNKNOWN_TOPIC_ID',
   'THROTTLING_QUOTA_EXCEEDED'
 ])
-
-export function openBatch (batch: BatchBuilder): OpenBatch {
-  const { promise: response, resolve, reject } = Promise.withResolvers<BatchResponse>()
-  response.catch(() => {}) // the batch's callers handle the error
-  return {
-    batch,
-    response,
-    resolve,
-    reject,
-    isFull: false,
-    isDue: false,
-    records: undefined,
-    sequence: 0,
-    deadlineMs: undefined,
-    failure: undefined,
-    badRecord: undefined,
-    mayBeStored: false,
-    hasNewEpoch: false
-  }
-}
 
 /** Resolves when a batch, and all batches that it was split into, have succeeded or failed. */
 export async function settled (response: Promise<BatchResponse>): Promise<void> {

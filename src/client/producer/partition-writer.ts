@@ -7,7 +7,7 @@
  *                                +----- a failure --------+   sending stops until all in flight have completed
  * ```
  * A full batch is sent at once. A partly filled batch is sent when nothing is in flight, so batches grow as the broker
- * gets busier.
+ * gets busier. Batches of different partitions share requests; see shared-requests.ts.
  *
  * With acks=all, batches carry sequence numbers, so the partition stores a retried batch only once. After a failure,
  * the error of the oldest unacknowledged batch determines what happens:
@@ -22,35 +22,28 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { ErrorCode } from '../../base/domain/error-code.ts'
+import { zeroUuid } from '../../protocol/schema.ts'
+import type { ProducerIdentity } from '../cluster/cluster.ts'
 import { BatchBuilder, codecFor, type MarkBatch } from './batch-builder.ts'
 import { isShutOut } from '../errors/access-error.ts'
-import { BrokerError, checkTopic } from '../errors/broker-error.ts'
+import { BrokerError, topicError } from '../errors/broker-error.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
-import { beforeDeadline, brokerTimeoutMs, fillingShare, retryDelayMs } from '../deadlines.ts'
+import { beforeDeadline, fillingShare, retryDelayMs } from '../deadlines.ts'
 import { publishRetry } from '../tracing/diagnostics.ts'
 import { RingMQError } from '../errors/error.ts'
 import type { Accumulator, QueuedBatch } from './accumulator.ts'
-import {
-  type BatchResponse,
-  canRepeat,
-  isFenced,
-  mayBeStored,
-  openBatch,
-  type OpenBatch,
-  settled
-} from './open-batch.ts'
+import { type BatchResponse, canRepeat, isFenced, mayBeStored, OpenBatch, settled } from './open-batch.ts'
 import type { Compression } from './producer-options.ts'
 import { sleep } from '../timers.ts'
-import type { TopicRouter } from '../cluster/topic-router.ts'
-import { produceBatch, type ProduceResult } from '../cluster/wire.ts'
+import { isStall, type Route, type TopicRouter } from '../cluster/topic-router.ts'
+import type { ProduceResult } from '../cluster/wire.ts'
 import { isForgotten, ProducerSequence } from './producer-sequence.ts'
+import type { ProducerSession } from './producer-session.ts'
 
 export interface PartitionWriterOptions {
   readonly topic: string
   readonly partition: number
-  /** -1 waits for all in-sync replicas, 1 waits for the leader, and 0 does not wait. */
-  readonly acks: -1 | 0 | 1
   readonly compression: Compression
   readonly compressionThreshold: number
   /** The size at which a batch is full. It is capped slightly below the topic's limit. */
@@ -73,10 +66,15 @@ const inFlightMax = 5
 /** The fraction of the topic's batch size limit that is used, because compression can make a batch larger. */
 const usableShare = 0.95
 /**
+ * The size limit of a shared request without acks=all. Its batches cannot be retried if the broker closes the
+ * connection, so it stays below any likely `max_request_bytes`.
+ */
+const unrepeatableBytesMax = 30_000
+/**
  * Returns the result to assume when the broker sent none. With acks=0 that means success. Otherwise the response
  * omitted the partition, and the batch's outcome is unknown.
  */
-const noResponse = (acks: number): ProduceResult => ({
+const noResponse = (acks: number): Omit<ProduceResult, 'index'> => ({
   errorCode: acks === 0 ? ErrorCode.NONE : ErrorCode.UNKNOWN_SERVER_ERROR,
   errorMessage: null,
   baseOffset: -1,
@@ -97,6 +95,7 @@ function splitIndex (
 }
 
 export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse> {
+  readonly #session: ProducerSession
   readonly #router: TopicRouter
   readonly #options: PartitionWriterOptions
   /** The unacknowledged batches, oldest first. The last one may still be filling. */
@@ -104,22 +103,29 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   /** The number of batches at the front of the queue that are in flight on the current connection. */
   #inFlight = 0
   #connection: Connection | undefined
+  /** The last route, unless it has failed. An idle writer resumes on it without a lookup. */
+  #route: Route | undefined
+  /** Whether a batch has timed out in the broker since one was last stored. */
+  #isStalled = false
+  /** A shared request is no larger than a full batch, which the broker and the link must be able to take anyway. */
+  #sharedBytesMax = 0
   #hasFailed = false
   /** The number of failed attempts since a batch was last stored. */
   #failures = 0
   #lastFailure: unknown
   #isRunning = false
-  #whenStopped: () => void = () => {}
   /** The linger timer of the filling batch. It is cleared when the writer goes idle, so that the process can exit. */
   #lingering: NodeJS.Timeout | undefined
-  /** With acks=all the writer requests a producer id for this partition alone. */
+  /** The identity with which the sequence began. Only a writer with acks=all has one. */
+  #identity: ProducerIdentity | undefined
   readonly #sequence = new ProducerSequence()
   /** Builders for reuse. While the writer is idle they are held only weakly, so that they can be garbage-collected. */
-  #spares: BatchBuilder[] | undefined = []
+  #spares: BatchBuilder[] | undefined
   #restingSpares: WeakRef<BatchBuilder[]> | undefined
 
-  constructor (router: TopicRouter, options: PartitionWriterOptions) {
-    this.#router = router
+  constructor (session: ProducerSession, options: PartitionWriterOptions) {
+    this.#session = session
+    this.#router = session.router
     this.#options = options
   }
 
@@ -154,13 +160,14 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
 
   next (): QueuedBatch<BatchBuilder, BatchResponse> {
     this.close()
-    this.#spares ??= this.#restingSpares?.deref() ?? []
+    this.#spares ??= this.#restingSpares?.deref()
+    if (this.#spares === undefined) this.#restingSpares = new WeakRef(this.#spares = [])
     const builder = this.#spares.pop() ?? new BatchBuilder(this.#batchBytes())
     builder.reset()
-    const batch = openBatch(builder)
+    const batch = new OpenBatch(builder)
     this.#batches.push(batch)
     const { lingerMs, closing } = this.#options
-    if (lingerMs === 0 || closing?.aborted === true) setImmediate(() => this.#endLinger(batch))
+    if (lingerMs === 0 || closing?.aborted === true) this.#session.requests.beforeSending(() => this.#endLinger(batch))
     else if (lingerMs < Infinity) this.#lingering = setTimeout(() => this.#endLinger(batch), lingerMs)
     return batch
   }
@@ -195,48 +202,58 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     batch.isDue = true
     batch.deadlineMs ??= systemClock.monotonicMs() + this.#router.cluster.timeoutMs
     if (this.#isRunning) this.#send()
-    else if (this.#batches.length > 0) this.#run()
+    else if (this.#batches.length > 0) this.#resume()
   }
 
-  async #run (): Promise<void> {
+  #resume (): void {
     this.#isRunning = true
-    for (let isAgain = false; this.#batches.length > 0; isAgain = this.#hasFailed) {
+    const route = this.#route
+    if (route?.connection.isOpen === true && route.topic === this.#router.get(this.#options.topic)) {
+      this.#connection = route.connection
+      this.#send()
+    } else this.#reconnect(false)
+  }
+
+  #rest (): void {
+    this.#connection = this.#spares = undefined
+    clearTimeout(this.#lingering)
+    this.#isRunning = false
+  }
+
+  /** Looks for the leader and starts to send, unless all batches fail first. Nothing may be in flight. */
+  async #reconnect (isAgain: boolean): Promise<void> {
+    this.#connection = this.#route = undefined
+    for (; this.#batches.length > 0; isAgain = true) {
       const deadlineMs = this.#batches[0]!.deadlineMs ??= systemClock.monotonicMs() + this.#router.cluster.timeoutMs
       this.#failures = isAgain ? this.#failures + 1 : 0
       if (isAgain) await sleep(retryDelayMs(this.#failures, deadlineMs))
       this.#hasFailed = false
       try {
         const connecting = this.#connect(isAgain)
-        this.#connection = await (isAgain ? beforeDeadline(connecting, deadlineMs, this.#lastFailure) : connecting)
+        this.#route = await (isAgain ? beforeDeadline(connecting, deadlineMs, this.#lastFailure) : connecting)
       } catch (error) {
-        this.#hasFailed = true
         this.#lastFailure = error
         this.#giveUp(this.#batches.filter(batch => !canRepeat(batch, error, true)), error)
         if (this.#batches.length > 0) publishRetry(error)
         continue
       }
-      const { promise: stopped, resolve } = Promise.withResolvers<void>()
-      this.#whenStopped = resolve
-      this.#send()
-      await stopped
-      if (this.#hasFailed) this.#handleFailure()
+      this.#connection = this.#route.connection
+      this.#sharedBytesMax = Math.min(this.#batchBytes(), this.#session.acks === -1 ? Infinity : unrepeatableBytesMax)
+      return this.#send()
     }
-    this.#restingSpares = new WeakRef(this.#spares!)
-    this.#spares = undefined
-    clearTimeout(this.#lingering)
-    this.#isRunning = false
+    this.#rest()
   }
 
-  async #connect (isAgain: boolean): Promise<Connection> {
-    const { topic, partition, acks } = this.#options
-    if (acks === -1 && this.#sequence.producer === undefined) {
-      const producer = await this.#router.cluster.producerIdentity(topic)
+  async #connect (isAgain: boolean): Promise<Route> {
+    const { topic, partition } = this.#options
+    if (this.#session.acks === -1 && this.#sequence.producer === undefined) {
+      const identity = await this.#session.identity(topic, this.#identity)
       // An attempt that was abandoned at its deadline must not replace the identity that a later one uses.
-      this.#sequence.producer ??= producer
+      if (this.#sequence.producer === undefined) this.#sequence.producer = this.#identity = identity
     }
     // A recreated topic may lack this partition, so that waiting for its leader is pointless.
     this.#options.routedId?.(topic)
-    return (await this.#router.leaderOf(topic, partition, isAgain)).connection
+    return await this.#router.leaderOf(topic, partition, isAgain, this.#isStalled)
   }
 
   /** Sends the batches that are ready, up to the in-flight limit. */
@@ -244,8 +261,8 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     const connection = this.#connection
     if (connection === undefined) return
     // Without sequence numbers, a batch could overtake an earlier one that is being retried.
-    const most = this.#options.acks === -1 ? inFlightMax : 1
-    while (!this.#hasFailed && this.#inFlight < most) {
+    const most = this.#session.acks === -1 ? inFlightMax : 1
+    while (!this.#hasFailed && this.#route !== undefined && this.#inFlight < most) {
       const batch = this.#batches[this.#inFlight]
       if (batch === undefined || !(batch.isFull || (batch.isDue && this.#inFlight === 0))) break
       if (connection.isOpen) this.#store(batch, connection)
@@ -254,61 +271,81 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
         this.#lastFailure = new ConnectionError(connection.address, 'ENDED')
       }
     }
-    if (this.#inFlight > 0 || (this.#batches.length > 0 && !this.#hasFailed)) return
-    this.#connection = undefined
-    this.#whenStopped()
+    if (this.#inFlight > 0) return
+    if (this.#hasFailed) {
+      this.#handleFailure()
+      this.#reconnect(this.#hasFailed)
+    } else if (this.#route === undefined) this.#reconnect(false)
+    else if (this.#batches.length === 0) this.#rest()
   }
 
   #store (batch: OpenBatch, connection: Connection): void {
     this.#inFlight++
     batch.isFull = true
-    let stored = this.#produce(batch, connection)
-    if (this.#failures > 0) {
+    const { topic, partition: index, routedId } = this.#options
+    const { requests } = this.#session
+    const resolve = (result: ProduceResult | undefined): void => this.#onResult(batch, result)
+    const reject = (error: unknown): void => this.#onFailure(batch, error)
+    try {
+      const records = this.#encode(batch)
+      const topicId = routedId?.(topic) ?? zeroUuid
+      if (this.#failures === 0) {
+        const sharedBytesMax = this.#sharedBytesMax
+        return requests.add(connection, { topic, topicId, index, records, sharedBytesMax, resolve, reject })
+      }
       // A failure is handled only when no batch is in flight, so every retry must end by the oldest batch's deadline.
       const { deadlineMs = Infinity } = this.#batches[0]!
-      stored = beforeDeadline(stored, deadlineMs, new ConnectionError(connection.address, 'TIMEOUT'))
+      const retry = requests.request(connection, { topic, topicId, index, records, sharedBytesMax: 0 })
+      beforeDeadline(retry, deadlineMs, new ConnectionError(connection.address, 'TIMEOUT')).then(resolve, reject)
+    } catch (error) {
+      queueMicrotask(() => reject(error))
     }
-    stored.then(baseOffset => {
-      this.#failures = 0
-      this.#batches.splice(this.#batches.indexOf(batch), 1)
-      batch.resolve(baseOffset)
-      if (this.#spares!.length < inFlightMax) this.#spares!.push(batch.batch)
-      this.#onResponse()
-    }, error => {
-      this.#hasFailed = true
-      batch.failure = this.#lastFailure = error
-      batch.mayBeStored = !isFenced(error) && (batch.mayBeStored || mayBeStored(error))
-      this.#onResponse()
-    })
   }
 
-  #onResponse (): void {
-    this.#inFlight--
-    this.#send()
-  }
-
-  /** Sends one batch. It writes to the connection before its first await, so batches keep their order. */
-  async #produce (batch: OpenBatch, connection: Connection): Promise<number> {
-    const { topic, partition, acks } = this.#options
+  #encode (batch: OpenBatch): Buffer {
     const { batch: builder } = batch
     if (batch.records === undefined) {
       batch.sequence = this.#sequence.next
       batch.records = this.#sequence.stamp(builder, codecFor(builder, this.#options))
       this.#sequence.advance(builder.count)
     }
-    this.#options.mark?.(topic, batch.records)
-    const timeoutMs = brokerTimeoutMs(this.#router.cluster.responseTimeoutMs)
-    const { onDuplicates } = this.#options
-    const topicId = this.#options.routedId?.(topic)
-    const options = { topic, topicId, partition, acks, timeoutMs, countsDuplicates: onDuplicates !== undefined }
-    const { errorCode, errorMessage, baseOffset, recordErrors, duplicateCount = 0 } =
-      await produceBatch(connection, options, batch.records) ?? noResponse(acks)
+    this.#options.mark?.(this.#options.topic, batch.records)
+    return batch.records
+  }
+
+  #onResult (batch: OpenBatch, result = noResponse(this.#session.acks)): void {
+    const { errorCode, errorMessage, baseOffset, recordErrors, duplicateCount = 0 } = result
     // The batch is a retry of one that was stored so long ago that the partition no longer knows its offset.
-    if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return -1
-    batch.badRecord = splitIndex(errorCode, recordErrors, builder.count)
-    checkTopic(topic, errorCode, errorMessage, 'Write', this.#router.cluster.username)
-    onDuplicates?.(duplicateCount)
-    return baseOffset
+    if (errorCode === ErrorCode.DUPLICATE_SEQUENCE_NUMBER) return this.#onStored(batch, -1)
+    const { topic, onDuplicates } = this.#options
+    if (errorCode === ErrorCode.NONE) {
+      onDuplicates?.(duplicateCount)
+      return this.#onStored(batch, baseOffset)
+    }
+    batch.badRecord = splitIndex(errorCode, recordErrors, batch.batch.count)
+    this.#onFailure(batch, topicError(topic, errorCode, errorMessage, 'Write', this.#router.cluster.username))
+  }
+
+  #onStored (batch: OpenBatch, baseOffset: number): void {
+    this.#failures = 0
+    // A partition that has recovered leaves the connection of the stalled ones.
+    if (this.#isStalled) this.#route = undefined
+    this.#isStalled = false
+    if (this.#batches[0] === batch) this.#batches.shift()
+    else this.#batches.splice(this.#batches.indexOf(batch), 1)
+    batch.resolve(baseOffset)
+    if (this.#spares!.length < inFlightMax) this.#spares!.push(batch.batch)
+    this.#inFlight--
+    this.#send()
+  }
+
+  #onFailure (batch: OpenBatch, error: unknown): void {
+    this.#hasFailed = true
+    this.#isStalled ||= isStall(error)
+    batch.failure = this.#lastFailure = error
+    batch.mayBeStored = !isFenced(error) && (batch.mayBeStored || mayBeStored(error))
+    this.#inFlight--
+    this.#send()
   }
 
   /** Handles a failure once no batch is in flight. */
@@ -316,7 +353,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     const [first] = this.#batches
     if (first?.failure === undefined) return
     const { failure, badRecord, batch: { count } } = first
-    if (canRepeat(first, failure, this.#options.acks === -1)) return publishRetry(failure)
+    if (canRepeat(first, failure, this.#session.acks === -1)) return publishRetry(failure)
     if (first.mayBeStored || this.#options.stopsAtFailure === true) this.#giveUp([first], failure)
     else if (isForgotten(failure) && !first.hasNewEpoch) {
       first.hasNewEpoch = true
@@ -329,7 +366,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
 
   /** Replaces a batch with two smaller ones. @param count  the number of messages in the first of them */
   #split (batch: OpenBatch, count: number): void {
-    const [first, second] = batch.batch.split(count).map(openBatch) as [OpenBatch, OpenBatch]
+    const [first, second] = batch.batch.split(count).map(part => new OpenBatch(part)) as [OpenBatch, OpenBatch]
     first.isFull = second.isFull = true
     first.deadlineMs = second.deadlineMs = systemClock.monotonicMs() + this.#router.cluster.timeoutMs
     this.#batches.splice(0, 1, first, second)
@@ -363,7 +400,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
    */
   #renumber (isNewEpoch = false): void {
     const maybeStored = this.#batches.filter(({ mayBeStored }) => mayBeStored)
-    for (const { failure, reject } of maybeStored) reject(this.#unknown(failure))
+    for (const batch of maybeStored) batch.reject(this.#unknown(batch.failure))
     this.#batches = this.#batches.filter(({ mayBeStored }) => !mayBeStored)
     for (const batch of this.#batches) batch.records = batch.failure = undefined
     if (isNewEpoch || maybeStored.length > 0) this.#sequence.bumpEpoch()

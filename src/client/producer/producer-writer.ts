@@ -7,6 +7,7 @@ import { MessageWriter, type MessageWriterOptions } from './message-writer.ts'
 import type { BatchResponse } from './open-batch.ts'
 import { PartitionWriter, type PartitionWriterOptions } from './partition-writer.ts'
 import type { ProducerSettings } from './producer-options.ts'
+import { ProducerSession } from './producer-session.ts'
 import type { KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 
 type WriterSettings = ProducerSettings & Pick<PartitionWriterOptions, 'mark' | 'routedId'>
@@ -15,11 +16,13 @@ const acksNumbers = { all: -1, leader: 1, none: 0 } as const
 
 export class ProducerWriter {
   readonly messages: MessageWriter
-  readonly #router: TopicRouter
+  readonly #session: ProducerSession
   readonly #settings: WriterSettings
   readonly #closing: AbortSignal
   readonly #delayed: DelayedSends
-  readonly #accumulators = new Accumulators<BatchBuilder, BatchResponse, PartitionWriter>()
+  readonly #accumulators = new Accumulators<BatchBuilder, BatchResponse, PartitionWriter>(() =>
+    this.#session.forgetIdentity()
+  )
 
   /** @param closing  once this signal is aborted, messages no longer linger */
   constructor (
@@ -29,7 +32,7 @@ export class ProducerWriter {
     isPart: MessageWriterOptions['isPart'] = false,
     closing = admission.closing
   ) {
-    this.#router = router
+    this.#session = new ProducerSession(router, acksNumbers[settings.acks])
     this.#settings = settings
     this.#closing = closing
     const accumulatorOf = (topic: KnownTopic, partition: number): PartitionWriter =>
@@ -52,7 +55,6 @@ export class ProducerWriter {
   }
 
   #open ({ name: topic }: KnownTopic, partition: number): PartitionWriter {
-    const acks = acksNumbers[this.#settings.acks]
-    return new PartitionWriter(this.#router, { ...this.#settings, topic, partition, acks, closing: this.#closing })
+    return new PartitionWriter(this.#session, { ...this.#settings, topic, partition, closing: this.#closing })
   }
 }

@@ -13,6 +13,7 @@ import { keyPartition } from '../../base/encoding/murmur2.ts'
 import type { BatchResponse } from './open-batch.ts'
 import { PartitionWriter } from './partition-writer.ts'
 import type { Compression } from './producer-options.ts'
+import { ProducerSession } from './producer-session.ts'
 import { type KnownTopic, TopicRouter } from '../cluster/topic-router.ts'
 import { lookupFailure } from '../errors/broker-error.ts'
 
@@ -55,7 +56,7 @@ const batchBytes = 1_000_000
 const batchesMax = 2
 
 export class TopicWriter {
-  readonly #router: TopicRouter
+  readonly #session: ProducerSession
   readonly #options: TopicWriterOptions
   readonly #slots = new Map<number, PartitionSlot>()
   readonly #topic: KnownTopic
@@ -75,7 +76,7 @@ export class TopicWriter {
   readonly #lastOffsets = new Map<number, number>()
 
   private constructor (router: TopicRouter, options: TopicWriterOptions, topic: KnownTopic) {
-    this.#router = router
+    this.#session = new ProducerSession(router, options.acks, true)
     this.#options = options
     this.#topic = topic
   }
@@ -206,14 +207,13 @@ export class TopicWriter {
   #slotOf (partition: number): PartitionSlot {
     let slot = this.#slots.get(partition)
     if (slot === undefined) {
-      const { topic, acks, compression } = this.#options
+      const { topic, compression } = this.#options
       const onDuplicates = (count: number): void => {
         this.#duplicates += count
       }
-      const writer = new PartitionWriter(this.#router, {
+      const writer = new PartitionWriter(this.#session, {
         topic,
         partition,
-        acks,
         compression,
         compressionThreshold: 0,
         batchBytes,

@@ -1,5 +1,6 @@
 /** Sends the messages of one transaction in order, batched by partition, and stops at the first failure. */
 import { ErrorCode } from '../../base/domain/error-code.ts'
+import { zeroUuid } from '../../protocol/schema.ts'
 import type { Admission } from '../admission.ts'
 import { durationMs, type HeaderValue } from '../arguments.ts'
 import { BatchBuilder, codecFor } from '../producer/batch-builder.ts'
@@ -23,7 +24,8 @@ import type { TopicIds } from '../cluster/topic-ids.ts'
 import { traceCommit } from '../tracing/tracing.ts'
 import { produceVersion, type TransactionIdentity, type TransactionSession } from './transaction-session.ts'
 import type { NextOffset } from '../consumer/consumed-message.ts'
-import { produceBatch } from '../cluster/wire.ts'
+import { produceBatches, type ProduceResult } from '../cluster/wire.ts'
+import { SharedRequests } from '../producer/shared-requests.ts'
 import { isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 
 const allReplicas = -1
@@ -41,6 +43,7 @@ export class OpenTransaction implements Transaction {
   /** The accumulators of the partitions. The result of each batch is its base offset. */
   readonly #accumulators = new Accumulators<BatchBuilder, number>()
   readonly #joins: SerialAccumulator<JoiningPartition[], void>
+  readonly #requests: SharedRequests<ProduceResult>
   readonly #settings: BatchSettings
   readonly #writer: MessageWriter
   readonly #open = new Set<Promise<unknown>>()
@@ -79,6 +82,13 @@ export class OpenTransaction implements Transaction {
     this.#session = session
     this.#identity = identity
     this.signal = signal
+    this.#requests = new SharedRequests(router.sizes, (connection, topics) =>
+      produceBatches(connection, {
+        acks: allReplicas,
+        timeoutMs: brokerTimeoutMs(router.cluster.responseTimeoutMs),
+        transactionalId: session.transactionalId,
+        version: produceVersion(identity)
+      }, topics))
     this.#joins = new SerialAccumulator<JoiningPartition[], void>(
       () => [],
       async partitions => await session.join(identity, partitions)
@@ -220,20 +230,12 @@ export class OpenTransaction implements Transaction {
     sequences.set(name, sequence)
     const baseSequence = sequence.next
     const records = sequence.stamp(batch, codecFor(batch, this.#settings), true)
-    const { responseTimeoutMs } = this.#router.cluster
-    const options = {
-      topic,
-      partition,
-      acks: allReplicas,
-      timeoutMs: brokerTimeoutMs(responseTimeoutMs),
-      transactionalId: this.#session.transactionalId,
-      version: produceVersion(this.#identity)
-    }
     let attempts = 0
     try {
       const baseOffset = await this.#router.requestLeader(topic, partition, true, async connection => {
-        attempts++
-        const { errorCode, errorMessage, baseOffset } = (await produceBatch(connection, options, records))!
+        const sharedBytesMax = attempts++ === 0 ? batch.targetBytes : 0
+        const ready = { topic, topicId: zeroUuid, index: partition, records, sharedBytesMax }
+        const { errorCode, errorMessage, baseOffset } = (await this.#requests.request(connection, ready))!
         if (errorCode === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) check(errorCode, null, this.#session.needs)
         checkTopic(topic, errorCode, errorMessage, 'Write', this.#router.cluster.username)
         return baseOffset

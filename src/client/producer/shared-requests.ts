@@ -1,0 +1,161 @@
+/**
+ * Puts the batches of one writer that are ready for the same broker into one request. Each batch gets its own result,
+ * so sequence numbers, retries and deadlines remain a matter of its partition.
+ *
+ * | event | what happens |
+ * |---|---|
+ * | a second batch of a partition is ready | it starts the next request, because Kafka takes one for each partition |
+ * | the request would exceed a batch's `sharedBytesMax` | that batch starts the next request |
+ * | one topic is named and another has an id | they take separate requests, whose versions differ |
+ * | the response has another order | results are matched by topic and partition |
+ * | the response omits a partition | only that batch gets no result |
+ * | one partition has an error or a new leader | only its writer retries |
+ * | the connection breaks, or a quota holds the request too long | every batch fails, as it would have alone |
+ * | the broker closes the connection at a large request | retries travel alone, and `RequestSizes` lowers the limit |
+ * | a partition stalls | the others get their results at the broker's timeout, and it retries on another connection |
+ *
+ * Requests leave in the order in which they were started, so the batches of a partition keep their order.
+ */
+import { zeroUuid } from '../../protocol/schema.ts'
+import type { Connection } from '../cluster/connection.ts'
+import type { RequestSizes } from '../cluster/request-sizes.ts'
+import type { TopicPart } from '../cluster/wire.ts'
+
+export interface ReadyBatch {
+  /** The topic's name. It is ignored unless `topicId` is the zero UUID. */
+  readonly topic: string
+  readonly topicId: string
+  /** The number of the partition. */
+  readonly index: number
+  readonly records: Uint8Array
+  /** The size of the largest request that the batch may share; with 0 it is sent alone and at once. */
+  readonly sharedBytesMax: number
+}
+
+/** Exactly one of the callbacks is called, and never from within `add`. They must not throw. */
+interface Entry<Result> extends ReadyBatch {
+  /** Receives undefined if there is no response, or if it omits the partition. */
+  readonly resolve: (result: Result | undefined) => void
+  readonly reject: (error: unknown) => void
+}
+
+/** Sends one request. It resolves with undefined if the request gets no response. */
+type Send<Result> = (
+  connection: Connection,
+  topics: ReadonlyArray<TopicPart<ReadyBatch>>
+) => Promise<{ readonly topics: ReadonlyArray<TopicPart<Result>> } | undefined>
+
+interface OpenRequest<Result> {
+  readonly isById: boolean
+  /** The batches by topic name or id, and by partition. */
+  readonly topics: Map<string, Map<number, Entry<Result>>>
+  count: number
+  bytes: number
+  bytesMax: number
+}
+
+/** A broker handles all batches of a request in one turn of its event loop. */
+const batchesMax = 1000
+/** Upper bounds for the fields around a topic's name and around a batch. */
+const [topicOverhead, batchOverhead] = [5, 10]
+
+export class SharedRequests<Result extends { readonly index: number }> {
+  readonly #sizes: RequestSizes
+  readonly #send: Send<Result>
+  readonly #open = new Map<Connection, OpenRequest<Result>>()
+  /** What runs at the end of this turn of the event loop, or undefined if that is not scheduled. */
+  #steps: Array<() => void> | undefined
+
+  constructor (sizes: RequestSizes, send: Send<Result>) {
+    this.#sizes = sizes
+    this.#send = send
+  }
+
+  /** Calls `step` at the end of this turn of the event loop, just before the open requests are sent. */
+  beforeSending (step: () => void): void {
+    this.#schedule().push(step)
+  }
+
+  /** Sends a batch, at the latest at the end of this turn of the event loop. */
+  add (connection: Connection, entry: Entry<Result>): void {
+    const { index, records, sharedBytesMax } = entry
+    const isById = entry.topicId !== zeroUuid
+    const key = isById ? entry.topicId : entry.topic
+    const request = this.#open.get(connection) ?? this.#begin(connection, isById)
+    let partitions = request.topics.get(key)
+    const added = records.length + batchOverhead + (partitions === undefined ? key.length + topicOverhead : 0)
+    const bytesMax = Math.min(request.bytesMax, sharedBytesMax)
+    const fits = request.isById === isById && request.bytes + added <= bytesMax && partitions?.has(index) !== true
+    if (request.count > 0 && !fits) {
+      this.#dispatch(connection, request)
+      return this.add(connection, entry)
+    }
+    if (partitions === undefined) request.topics.set(key, partitions = new Map())
+    partitions.set(index, entry)
+    request.bytes += added
+    request.bytesMax = bytesMax
+    // A request without space for another such batch has nothing to wait for.
+    if (++request.count === batchesMax || request.bytes + added > bytesMax) this.#dispatch(connection, request)
+    else this.#schedule()
+  }
+
+  /** Like {@link add}, with a promise of the result. */
+  request (connection: Connection, batch: ReadyBatch): Promise<Result | undefined> {
+    return new Promise((resolve, reject) => this.add(connection, { ...batch, resolve, reject }))
+  }
+
+  #begin (connection: Connection, isById: boolean): OpenRequest<Result> {
+    const request = { isById, topics: new Map(), count: 0, bytes: 0, bytesMax: this.#sizes.bytesMax(connection) }
+    this.#open.set(connection, request)
+    return request
+  }
+
+  #schedule (): Array<() => void> {
+    if (this.#steps === undefined) setImmediate(this.#endTurn)
+    return this.#steps ??= []
+  }
+
+  readonly #endTurn = (): void => {
+    for (const step of this.#steps!) step()
+    this.#steps = undefined
+    this.#dispatchAll()
+  }
+
+  readonly #dispatchAll = (): void => {
+    for (const [connection, request] of this.#open) this.#dispatch(connection, request)
+  }
+
+  #dispatch (connection: Connection, request: OpenRequest<Result>): void {
+    this.#open.delete(connection)
+    const topics: Array<TopicPart<Entry<Result>>> = []
+    for (const entries of request.topics.values()) {
+      const partitions = [...entries.values()]
+      const { topic, topicId } = partitions[0]!
+      topics.push({ name: request.isById ? '' : topic, topicId, partitions })
+    }
+    const confirmSize = request.count > 1 ? this.#sizes.attempt(connection, request.bytes) : undefined
+    this.#send(connection, topics).then(response => {
+      if (response !== undefined) confirmSize?.()
+      // The batches that these results release leave before the callers resume, so that the broker works meanwhile.
+      Promise.resolve().then(this.#dispatchAll)
+      if (request.count === 1) topics[0]!.partitions[0]!.resolve(response?.topics[0]?.partitions[0])
+      else distribute(request, response?.topics ?? [])
+    }, error => {
+      for (const { partitions } of topics) for (const { reject } of partitions) reject(error)
+    })
+  }
+}
+
+function distribute<Result extends { readonly index: number }> (
+  { isById, topics }: OpenRequest<Result>,
+  results: ReadonlyArray<TopicPart<Result>>
+): void {
+  for (const { name, topicId, partitions } of results) {
+    const entries = topics.get(isById ? topicId : name)
+    for (const result of partitions) {
+      entries?.get(result.index)?.resolve(result)
+      entries?.delete(result.index)
+    }
+  }
+  for (const omitted of topics.values()) for (const { resolve } of omitted.values()) resolve(undefined)
+}
