@@ -16,7 +16,9 @@ const options = benchOptions()
 const [revision = 'HEAD'] = options.names
 const earlier = checkOut(revision)
 const roots = [earlier, earlier, projectRoot]
-const works = (['send', 'sendBatch', 'run', 'forEach', 'loop'] as const).filter(work => wants(options.rows, work))
+const works = (['send', 'sendBatch', 'keyed', 'run', 'forEach', 'loop'] as const).filter(work =>
+  wants(options.rows, work)
+)
 const valueBytes = 100
 const messages = 20_000
 const warmupTurns = options.smoke ? 0 : 10
@@ -24,15 +26,16 @@ const turns = options.smoke ? 1 : 30
 
 const measures = {
   // A consumer fetches ahead, so its cheapest turns are those whose fetches fell into another one.
-  'in the median turn': (costs: TurnCost[]) => median(costs.map(({ inTurn }) => inTurn)),
+  'CPU in the median turn': (costs: TurnCost[]) => median(costs.map(({ inTurn }) => inTurn)),
   // The median leaves out rare costs, and work that one commit does within its turns and the other between them.
-  'in all turns and pauses': (costs: TurnCost[]) =>
-    costs.reduce((sum, { withPause }) => sum + withPause, 0) / costs.length
+  'CPU in all turns and pauses': (costs: TurnCost[]) =>
+    costs.reduce((sum, { withPause }) => sum + withPause, 0) / costs.length,
+  'elapsed time of the median turn': (costs: TurnCost[]) => median(costs.map(({ elapsed }) => elapsed))
 }
 
 /** Returns the costs of each process's turns. */
 async function runRound (broker: string, work: SdkTurns['work'], round: number): Promise<TurnCost[][]> {
-  const topic = work.startsWith('send') ? 'written' : 'read'
+  const topic = work.startsWith('send') ? 'written' : work === 'keyed' ? 'keyed' : 'read'
   const children = await Promise.all(roots.map(async root => {
     const load: SdkTurns = { root, broker, work, topic, messages, valueBytes }
     const child = fork(join(import.meta.dirname, 'loads/sdk-turns.ts'), [JSON.stringify(load)])
@@ -56,6 +59,7 @@ const { port, stop } = await startRingmq({ flush: 'os', threads: 1 })
 const broker = `127.0.0.1:${port}`
 try {
   await using client = new RingMQ({ brokers: broker })
+  if (works.includes('keyed')) await client.admin().createTopic({ name: 'keyed', partitions: 64 })
   const batch = Array(1000).fill({ topic: 'read', value: Buffer.alloc(valueBytes, 'ringmq ') })
   for (let sent = 0; sent <= (warmupTurns + turns) * messages; sent += batch.length) {
     await client.producer().sendBatch(batch)
@@ -70,7 +74,7 @@ try {
         return `${median(all).toFixed(3)} (${all.map(ratio => ratio.toFixed(3)).join(' ')})`
       }
       console.log(
-        `${work}: ${figure(median(rounds.map(([cost]) => cost!)))} CPU µs a message with ${revision}, ${name}`
+        `${work}: ${figure(median(rounds.map(([cost]) => cost!)))} µs a message with ${revision}, ${name}`
       )
       console.log(`  control        ${ratios(1)}\n  this checkout  ${ratios(2)}`)
     }

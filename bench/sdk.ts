@@ -1,7 +1,7 @@
 /**
  * `npm run bench -- sdk`: what a message costs the process of a program that sends or reads it with our SDK,
  * @platformatic/kafka and kafkajs. All of them wait for all replicas, and use one broker, whose own cost does not
- * count.
+ * count. The row `keyed` spreads each call over 64 partitions, one call at a time, which makes the smallest batches.
  */
 import { join } from 'node:path'
 import { RingMQ } from '../src/index.ts'
@@ -22,6 +22,7 @@ import { startRingmq } from './subjects.ts'
 
 const options = benchOptions()
 const sdkClients = ['ringmq', 'platformatic', 'kafkajs'] as const satisfies ReadonlyArray<SdkLoad['client']>
+const keyedPartitions = 64
 const withinMs = 300_000
 const program = join(import.meta.dirname, 'loads', 'sdk-client.ts')
 
@@ -43,33 +44,63 @@ async function fill ({ port, topic, messages, valueBytes, batch }: Omit<SdkLoad,
 
 const results = new Results('sdk', options)
 const medians: Result[] = []
-const { port, stop } = await startRingmq({ flush: 'os' })
-try {
-  for (const work of ['produce', 'consume'] as const) {
-    if (!wants(options.rows, work)) continue
-    for (const [valueBytes, batch, count] of values(options, [[100, 100, 200_000], [1024, 100, 100_000]] as const)) {
-      const messages = options.smoke ? 500 : count
-      const load = { port, messages, valueBytes, batch }
-      if (work === 'consume') await fill({ ...load, topic: `read-${valueBytes}` })
-      const lines: Result[] = []
-      // One client after the other in each round: what else the machine does concerns all of them.
-      for (let round = 0; round < options.rounds; round++) {
-        for (const client of sdkClients) {
-          const topic = work === 'consume' ? `read-${valueBytes}` : `${client}-${valueBytes}-${round}`
-          lines.push(
-            await results.measure(work, { client, valueBytes, batch, messages }, async () => {
-              if (!options.smoke) settleDisk()
-              const { seconds, user, system, bytes } = await costOf({ ...load, client, work, topic })
-              return { messages, bytes, seconds, cpu: { user, system }, checksum: new Checksum().add(bytes).toString() }
-            }, round)
-          )
-        }
-      }
-      for (const client of sdkClients) medians.push(summary(lines.filter(({ settings }) => settings.client === client)))
+
+/** The clients take turns in each round, so that whatever else the machine does concerns all of them. */
+async function compare (load: Omit<SdkLoad, 'client'>, more: Result['settings'] = {}): Promise<void> {
+  const { work, valueBytes, batch, messages } = load
+  const lines: Result[] = []
+  for (let round = 0; round < options.rounds; round++) {
+    for (const client of sdkClients) {
+      const topic = work === 'produce' ? `${load.topic}-${client}-${round}` : load.topic
+      lines.push(
+        await results.measure(work, { client, valueBytes, batch, messages, ...more }, async () => {
+          if (!options.smoke) settleDisk()
+          const { seconds, user, system, bytes } = await costOf({ ...load, client, topic })
+          return { messages, bytes, seconds, cpu: { user, system }, checksum: new Checksum().add(bytes).toString() }
+        }, round)
+      )
     }
   }
-} finally {
-  await stop()
+  for (const client of sdkClients) medians.push(summary(lines.filter(({ settings }) => settings.client === client)))
+}
+
+const sized = (messages: number): number => options.smoke ? 500 : messages
+
+async function onePartition (port: number, work: 'produce' | 'consume'): Promise<void> {
+  for (const [valueBytes, count] of values(options, [[100, 200_000], [1024, 100_000]] as const)) {
+    const load = {
+      port,
+      work,
+      topic: `${work}-${valueBytes}`,
+      messages: sized(count),
+      valueBytes,
+      batch: 100,
+      callers: 4
+    }
+    if (work === 'consume') await fill(load)
+    await compare(load)
+  }
+}
+
+async function keyed (port: number, flush: string): Promise<void> {
+  await using client = new RingMQ({ brokers: `127.0.0.1:${port}` })
+  await client.admin().createTopic({ name: 'keyed', partitions: keyedPartitions })
+  await compare(
+    { port, work: 'keyed', topic: 'keyed', messages: sized(200_000), valueBytes: 100, batch: 100, callers: 1 },
+    { partitions: keyedPartitions, flush }
+  )
+}
+
+for (const flush of values(options, ['always', 'os'] as const)) {
+  const { port, stop } = await startRingmq({ flush })
+  try {
+    if (wants(options.rows, 'keyed')) await keyed(port, flush)
+    for (const work of ['produce', 'consume'] as const) {
+      if (flush === 'os' && wants(options.rows, work)) await onePartition(port, work)
+    }
+  } finally {
+    await stop()
+  }
 }
 printResults(medians)
 process.exit(0)

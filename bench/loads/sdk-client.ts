@@ -9,7 +9,7 @@ import { RingMQ } from '../../src/index.ts'
 
 export interface SdkLoad {
   readonly client: 'ringmq' | 'platformatic' | 'kafkajs'
-  readonly work: 'produce' | 'consume'
+  readonly work: 'produce' | 'keyed' | 'consume'
   readonly port: number
   /** Where it produces to, or what it reads from the beginning: `TOPIC-warm` holds a fifth of the messages. */
   readonly topic: string
@@ -17,6 +17,8 @@ export interface SdkLoad {
   readonly valueBytes: number
   /** Messages of one call. */
   readonly batch: number
+  /** How many calls are made at once. */
+  readonly callers: number
 }
 
 export interface SdkCost {
@@ -27,14 +29,13 @@ export interface SdkCost {
   readonly bytes: number
 }
 
-/** How many calls are made at once. */
-const callers = 4
-
 /** Each run reads from the beginning. */
 const groupOf = (topic: string): string => `${topic}-${process.pid}`
 
 interface Client {
   send(topic: string, values: readonly Buffer[]): Promise<unknown>
+  /** Leaves the choice of partitions to the library. */
+  sendKeyed(topic: string, messages: Array<{ topic: string, key: Buffer, value: Buffer }>): Promise<unknown>
   /** Resolves when `take` returns true. */
   read(topic: string, take: (value: Uint8Array) => boolean): Promise<void>
   close(): Promise<void>
@@ -46,6 +47,7 @@ const starters: Record<SdkLoad['client'], (broker: string) => Promise<Client>> =
     const producer = client.producer()
     return {
       send: async (topic, values) => await producer.sendBatch(values.map(value => ({ topic, value }))),
+      sendKeyed: async (_, messages) => await producer.sendBatch(messages),
       read: async (topic, take) => {
         const end = new AbortController()
         await client.consumer({ group: groupOf(topic), topics: [topic] }).run(messages => {
@@ -61,6 +63,7 @@ const starters: Record<SdkLoad['client'], (broker: string) => Promise<Client>> =
     return {
       send: async (topic, values) =>
         await producer.send({ messages: values.map(value => ({ topic, value, partition: 0 })), acks: -1 }),
+      sendKeyed: async (_, messages) => await producer.send({ messages, acks: -1 }),
       read: async (topic, take) => {
         const consumer = new Consumer({ ...options, groupId: groupOf(topic) })
         const stream = await consumer.consume({ topics: [topic], mode: MessagesStreamModes.EARLIEST })
@@ -77,6 +80,7 @@ const starters: Record<SdkLoad['client'], (broker: string) => Promise<Client>> =
     return {
       send: async (topic, values) =>
         await producer.send({ topic, messages: values.map(value => ({ value, partition: 0 })), acks: -1 }),
+      sendKeyed: async (topic, messages) => await producer.send({ topic, messages, acks: -1 }),
       read: async (topic, take) => {
         const consumer = kafka.consumer({ groupId: groupOf(topic) })
         const { promise: done, resolve } = Promise.withResolvers<void>()
@@ -95,14 +99,18 @@ const starters: Record<SdkLoad['client'], (broker: string) => Promise<Client>> =
   }
 }
 
-async function produce (client: Client, { topic, valueBytes, batch }: SdkLoad, messages: number): Promise<number> {
+async function produce (client: Client, load: SdkLoad, messages: number): Promise<number> {
+  const { work, topic, valueBytes, batch, callers } = load
   const value = Buffer.alloc(valueBytes, 'ringmq ')
   let left = messages
+  let keys = 0
+  const keyed = () => ({ topic, key: Buffer.from(`user-${keys++}`), value })
   const send = async (): Promise<void> => {
     while (left > 0) {
       const count = Math.min(batch, left)
       left -= count
-      await client.send(topic, Array.from({ length: count }, () => value))
+      if (work === 'keyed') await client.sendKeyed(topic, Array.from({ length: count }, keyed))
+      else await client.send(topic, Array.from({ length: count }, () => value))
     }
   }
   await Promise.all(Array.from({ length: callers }, send))
@@ -122,7 +130,7 @@ async function consume (client: Client, topic: string, messages: number): Promis
 async function run (load: SdkLoad): Promise<SdkCost> {
   const client = await starters[load.client](`127.0.0.1:${load.port}`)
   const work = async (share: number): Promise<number> =>
-    load.work === 'produce'
+    load.work !== 'consume'
       ? await produce(client, load, load.messages * share)
       : await consume(client, share === 1 ? load.topic : `${load.topic}-warm`, load.messages * share)
   await work(0.2)

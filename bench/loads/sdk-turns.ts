@@ -15,11 +15,13 @@ export interface SdkTurns {
   readonly valueBytes: number
 }
 
-/** CPU µs a message. */
+/** µs a message, of CPU unless stated otherwise. */
 export interface TurnCost {
   readonly inTurn: number
   /** With the pause before the turn, in which a process still reads what it has fetched ahead and collects garbage. */
   readonly withPause: number
+  /** The turn's time on the clock, which is the inverse of its rate. */
+  readonly elapsed: number
 }
 
 type Turn = () => Promise<unknown>
@@ -64,6 +66,12 @@ const works = {
     sending(load, async values => await Promise.all(values.map(value => producer.send({ topic: load.topic, value })))),
   sendBatch: (client: RingMQ, load: SdkTurns, producer = client.producer()) =>
     sending(load, async values => await producer.sendBatch(values.map(value => ({ topic: load.topic, value })))),
+  keyed: (client: RingMQ, load: SdkTurns, producer = client.producer(), keys = 0) =>
+    sending(
+      load,
+      async values =>
+        await producer.sendBatch(values.map(value => ({ topic: load.topic, key: `user-${keys++}`, value })))
+    ),
   run: (client: RingMQ, load: SdkTurns) =>
     reading(load, async took => await consumerOf(client, load).run(messages => took(messages.length))),
   forEach: (client: RingMQ, load: SdkTurns) =>
@@ -84,9 +92,11 @@ if (import.meta.main) {
   let paused = spent()
   process.on('disconnect', () => process.exit(0)).on('message', async () => {
     const before = spent()
+    const startedMs = performance.now()
     await turn()
+    const elapsed = (performance.now() - startedMs) * 1000 / load.messages
     const after = spent()
-    process.send!({ inTurn: after - before, withPause: after - paused } satisfies TurnCost)
+    process.send!({ inTurn: after - before, withPause: after - paused, elapsed } satisfies TurnCost)
     paused = after
   })
   process.send!('ready')

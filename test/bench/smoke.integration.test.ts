@@ -18,7 +18,7 @@ const benches: Record<string, number> = {
   'waiting-jobs': 1,
   'jobs-library': 2,
   'job-features': 3,
-  sdk: 6,
+  sdk: 9,
   ordered: 7,
   'slow-disk': 2,
   security: 6
@@ -109,5 +109,5 @@ t.test('compare', { skip: !existsSync('.git') && 'there are no commits to compar
   const sdk = await runProgram(process.execPath, [join('bench', 'compare-sdk.ts'), '--smoke', '--rows', 'send,run'], {
     withinMs: 300_000
   })
-  t.match(sdk.stdout, /^(send: .*\n {2}control +[\d.]+ .*\n {2}this checkout +[\d.]+ .*\n){2}run: /)
+  t.match(sdk.stdout, /^(send: .*\n {2}control +[\d.]+ .*\n {2}this checkout +[\d.]+ .*\n){3}run: /)
 })
