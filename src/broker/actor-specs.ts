@@ -71,6 +71,8 @@ export interface ReactorInit {
   readonly metrics: SharedArrayBuffer
   /** See base/metrics/topic-metrics.ts. */
   readonly topicMetrics: SharedArrayBuffer
+  /** See runtime/load-board.ts. */
+  readonly loadBoard: SharedArrayBuffer
   /** The slots for compaction rounds; see cleaner-queue.ts. */
   readonly cleanerSlots: SharedArrayBuffer
   /** Limits how many threads check a password or token at a time. */

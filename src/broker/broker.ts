@@ -33,6 +33,7 @@ import { advertisedAddresses, type ReservedListener, reserveListeners } from './
 import { ConsoleProcess } from '../net/http/console/console-process.ts'
 import { newLocalSocket } from '../net/http/console/local-socket.ts'
 import { batchedSendsProblem } from './batched-sends.ts'
+import { createLoadBoard } from '../runtime/load-board.ts'
 import { movesProblem } from './moves-problem.ts'
 import { placeActors } from './place-actors.ts'
 import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
@@ -406,6 +407,7 @@ function reactorInit (
     listenerConfigs: listenersOf(config),
     metrics: words,
     topicMetrics: createTopicMetrics(threads, config.metricsTopics),
+    loadBoard: createLoadBoard(threads),
     cleanerSlots: createSharedSlots(cleanerRoundsMax),
     loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
     replicationBuckets: createBuckets(),

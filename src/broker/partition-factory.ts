@@ -30,15 +30,16 @@ import type { RandomSource } from '../base/prng.ts'
 import type { ZoneTable } from '../base/timing/zones.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { LostLeaders } from './log-lines/lost-leaders.ts'
-import type { Effect } from '../base/effect.ts'
-import type { RaftGroupKey, ThreadIndex, TopicId } from '../base/domain/ids.ts'
+import type { Balancer } from './balance/balancer.ts'
+import { moverOf } from './balance/partition-moves.ts'
+import type { ActorId, RaftGroupKey } from '../base/domain/ids.ts'
 import { visibleOffsetsLevel } from '../base/versions.ts'
 import type { Descriptors } from '../disk/descriptors.ts'
 import type { SegmentReader } from '../log/segment-reader.ts'
 import type { AmnesiaNotes } from '../replica/amnesia-notes.ts'
-import { MetricRow, metrics } from '../base/metrics/metrics.ts'
+import { metrics } from '../base/metrics/metrics.ts'
 import { topicMetrics, type TopicCounts, type TopicMetrics } from '../base/metrics/topic-metrics.ts'
-import { controllerId, networkId, partitionName, wheelId, type ReactorInit } from './actor-specs.ts'
+import { controllerId, networkId, wheelId, type ReactorInit } from './actor-specs.ts'
 import type { ReactorLogs } from './reactor-logs.ts'
 import type { ReplicaFactory } from './replica-factory.ts'
 import { RetentionReport, type RetentionReportOptions } from './log-lines/retention.ts'
@@ -54,8 +55,6 @@ import { type Service, StallWatch } from './stall-watch.ts'
 const pendingBytesMax = 64 * 1024 * 1024
 /** The limit for this thread's batches that wait for their transaction coordinators. */
 const joinBytesMax = 4 * 1024 * 1024
-/** No partition moves to a thread that is busier than this, even if the partition's clients are on that thread. */
-const utilizationMax = 0.8
 export const jobLimits = jobLimitsOf(heapBytesMax()) // lower in simulations
 
 /** Ticks are missed just after a start, before a counter's first sample, so a gauge shows them for this long. */
@@ -70,6 +69,7 @@ export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly replicas: ReplicaFactory
   readonly reader: SegmentReader
   readonly scans: Scans
+  readonly balancer: Balancer
   readonly topics: TopicMetrics
   readonly leaders: LostLeaders
   readonly coordinators: () => Promise<typeof Coordinators>
@@ -230,19 +230,19 @@ export class PartitionFactory {
    *   forget the messages that it has seen.
    * @throws Error  if too few file descriptors are free
    */
-  async make (spec: PartitionSpec, fresh: boolean, config = spec.config): Promise<Actor> {
+  async make (id: ActorId, spec: PartitionSpec, fresh: boolean, config = spec.config): Promise<Actor> {
     const { descriptors } = this.#options
     const shortage = descriptors?.shortageFor(++this.#begun, descriptors.keptLast)
     try {
       if (shortage !== undefined) throw new Error(shortage)
-      return await this.#make(fresh ? spec : { ...spec, config }, fresh)
+      return await this.#make(id, fresh ? spec : { ...spec, config }, fresh)
     } finally {
       this.#begun--
     }
   }
 
-  async #make (spec: PartitionSpec, fresh: boolean): Promise<Actor> {
-    const { context, clock, logs, logger, metrics: row, replicas, scans, topics } = this.#options
+  async #make (id: ActorId, spec: PartitionSpec, fresh: boolean): Promise<Actor> {
+    const { balancer, context, clock, logs, logger, metrics: row, replicas, scans, topics } = this.#options
     const { topicId, topic, partition } = spec
     // A manual date falls behind the real one, with which clients stamp their messages.
     const defaults = clock instanceof ManualClock && { 'message.timestamp.after.max.ms': `${Number.MAX_SAFE_INTEGER}` }
@@ -328,6 +328,7 @@ export class PartitionFactory {
       wallMs: () => clock.wallMs()
     }
     const restartedAtMs = fresh ? 0 : clock.monotonicMs()
+    const traffic = new Traffic({ own: context.thread, threads: context.threads, now: clock.monotonicMs(), fresh })
     const actor = !(derived instanceof PartitionState)
       ? this.#coordinators.openShard(
         derived,
@@ -342,12 +343,12 @@ export class PartitionFactory {
         awaitsSettings: context.init.raftAddress !== undefined,
         pendingBytesMax,
         returningIdEnd: spec.returningIdEnd,
-        traffic: new Traffic({ own: context.thread, threads: context.threads, now: clock.monotonicMs(), fresh }),
+        traffic,
         Jobs,
         jobLimits,
         tubeRights: this.#options.tubeRights,
         featureLevel: () => Math.max(spec.featureLevel, this.#options.featureLevel()),
-        move: thread => this.#move(topicId, partition, thread),
+        move: thread => ({ run: () => balancer.follow(id, thread) }),
         wheel: wheelId(context.threads, context.thread),
         clockJump: now => this.date.unconfirmedJump(now),
         schedules: this.#scheduleSupportOf(spec),
@@ -357,6 +358,15 @@ export class PartitionFactory {
         joinCapacity: this.#joinCapacity
       })
     if (actor instanceof CoordinatorShard) this.#shards.add(actor)
+    else {
+      balancer.add({
+        id,
+        name: `${topic}-${partition}`,
+        canMove: () => actor.canMove,
+        takeWork: () => traffic.takeWork(),
+        move: moverOf(spec, this.#options)
+      }, fresh)
+    }
     scans.add(`${topic}-${partition}`, opened.log)
     const counts = topics.of(topicId)
     this.#open.set(replica, { topic, counts, actor })
@@ -365,6 +375,7 @@ export class PartitionFactory {
     actor.close = async () => {
       closes = true
       endWatch?.()
+      balancer.remove(id)
       this.#add(-1)
       scans.remove(opened.log)
       this.#open.delete(replica)
@@ -508,19 +519,6 @@ export class PartitionFactory {
             { topic, partition, ...tube !== '' && { tube }, schedule, problem },
             'schedule drops ticks or may run at wrong times'
           )
-      }
-    }
-  }
-
-  #move (topicId: TopicId, partition: number, thread: ThreadIndex): Effect | undefined {
-    const { context, logger, metrics: row } = this.#options
-    if (new MetricRow(context.init.metrics, 1 + thread).at(metrics.loopUtilization) > utilizationMax) return undefined
-    return {
-      run: () => {
-        context.placer.move(partitionName(topicId, partition), thread).then(
-          () => row.add(metrics.partitionMoves),
-          error => logger.warn({ topicId, partition, to: thread, error }, 'cannot move the partition to another thread')
-        )
       }
     }
   }

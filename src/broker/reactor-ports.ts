@@ -15,6 +15,7 @@ import { Descriptors } from '../disk/descriptors.ts'
 import { diskQuotas, RealDisk, type Disk } from '../disk/disk.ts'
 import { MemoryDisk } from '../disk/memory-disk.ts'
 import { reportingDisk } from '../disk/reporting-disk.ts'
+import { IdleCores } from '../linux/idle-cores.ts'
 import { trimMemory } from '../linux/trim-memory.ts'
 import type { CachedFiles } from '../log/segment-ranges.ts'
 import { type ClientSockets, nodeSockets } from '../net/client-socket.ts'
@@ -84,6 +85,8 @@ export interface ReactorPorts {
   readonly trimMemory?: (() => void) | undefined
   /** Returns the fraction of the time since the last call in which this thread was busy. */
   utilization(): number
+  /** Returns the mean number of further cores that the process could have used since the last call. */
+  idleCores(): number
 }
 
 export function nodePorts (
@@ -99,6 +102,7 @@ export function nodePorts (
     assemblyBytesMax: peerAssemblyBytes(init),
     onAcceptError: error => log.logger.warn({ reason: error.message }, 'cannot accept a connection of another broker')
   })
+  const idleCores = new IdleCores()
   let last = performance.eventLoopUtilization()
   return {
     clock,
@@ -151,6 +155,7 @@ export function nodePorts (
     },
     sleep: async delayMs => await new Promise(resolve => setTimeout(resolve, delayMs)),
     trimMemory: config.io === 'portable' ? undefined : trimMemory,
+    idleCores: () => idleCores.measure(),
     utilization: () => {
       const { utilization } = performance.eventLoopUtilization(last)
       last = performance.eventLoopUtilization()

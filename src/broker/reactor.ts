@@ -31,6 +31,9 @@ import { Gateway } from '../net/gateway/gateway.ts'
 import { firstWarnings } from '../net/gateway/owner-warnings.ts'
 import { BrokerPages } from '../net/http/broker-pages.ts'
 import { KafkaServer } from '../net/kafka/kafka-server.ts'
+import { ThreadLoad } from '../net/kafka/moves/thread-load.ts'
+import type { Balancer } from './balance/balancer.ts'
+import { openBalancer } from './balance/partition-moves.ts'
 import { moveOptions } from './move-options.ts'
 import { openListener } from './open-listener.ts'
 import type { OpenMonitor, openMonitor } from './open-monitor.ts'
@@ -121,6 +124,8 @@ class Reactor {
   readonly #journals: ThreadJournals | undefined
   readonly #logs: ReactorLogs
   readonly #replicas: ReplicaFactory
+  readonly #load: ThreadLoad
+  readonly #balancer: Balancer
   readonly #partitions: PartitionFactory
   /** Returns the sum of a metric over all threads. */
   readonly #total: (metric: Metric, index?: number) => number
@@ -228,7 +233,10 @@ class Reactor {
       metrics: this.#metrics,
       logger: this.#logger
     })
+    this.#load = new ThreadLoad(ports.idleCores)
+    this.#balancer = openBalancer(context, clock, this.#logger)
     this.#partitions = new PartitionFactory({
+      balancer: this.#balancer,
       context,
       clock,
       random: ports.random,
@@ -257,7 +265,9 @@ class Reactor {
     this.#monitor = monitor?.({ init: this.#context.init, clock, disk, gateway: () => this.#gateway }, this.#logger)
     let seconds = 0
     const endWatch = watchLoop(this.#ports, this.#context.system, this.#metrics, load => {
-      this.#kafka?.connections.moves?.measure(load)
+      this.#load.measure(load, this.#kafka?.connections.moves?.guests ?? 0)
+      this.#metrics.set(metrics.overloaded, Number(this.#load.isOverloaded))
+      if (!this.#draining) this.#balancer.measure(load.utilization, this.#load.shouldShed)
       if (seconds % closeUnusedEveryS === 0) this.#reader.closeUnused()
       this.#metrics.set(metrics.openFiles, this.#reader.openFiles)
       this.#journals?.tick()
@@ -283,9 +293,9 @@ class Reactor {
           await (await this.#ports.openPeers())(this.#parts, listen, context.self, this.#acceptDelegated),
         groups: async () => (this.#groups = (await this.#ports.controlActors()).openGroups(this.#parts)),
         wheel: async () => (this.#wheel = this.#makeWheel()),
-        partition: async (spec: PartitionSpec, { fresh, mustRecover }: ActorContext) => {
+        partition: async (spec: PartitionSpec, { self, fresh, mustRecover }: ActorContext) => {
           if (!fresh || this.#context.init.wasUnclean === true) mustRecover()
-          return await this.#partitions.make(spec, fresh, this.#gateway?.metadata.byId(spec.topicId)?.config)
+          return await this.#partitions.make(self, spec, fresh, this.#gateway?.metadata.byId(spec.topicId)?.config)
         }
       },
       onEvent: logRuntimeEvents(this.#logger, this.#metrics),
@@ -345,7 +355,7 @@ class Reactor {
       surplusMax: this.#keptOpenMax,
       descriptorShortage: descriptor => this.#ports.descriptors?.shortageAt(descriptor),
       idleMs: config.connectionIdleTimeoutMs,
-      moves: moveOptions(this.#context),
+      moves: moveOptions(this.#context, this.#load),
       requestMemoryBytes: memoryBytes,
       wallMs: () => this.#ports.clock.wallMs(),
       ...requestSettings(this.#context, this.#logger),

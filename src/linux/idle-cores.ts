@@ -1,36 +1,92 @@
-/** Measures how much processor time the machine leaves unused. */
-import { readFileSync } from 'node:fs'
-
-interface Ticks {
-  readonly idle: number
-  readonly total: number
-  readonly cores: number
-}
-
 /**
- * Returns a function that returns the mean number of idle cores since its last call. That is Infinity for the first
- * call, and if the kernel does not tell, as in some sandboxes.
+ * Measures how many more cores this process could use: the idle time of the cores that its affinity allows, but no more
+ * than the CPU quotas of its cgroup and of that group's ancestors leave. See proc_stat(5) and cgroups(7).
  */
-export function watchIdleCores (readStat = (): string => readFileSync('/proc/stat', 'latin1')): () => number {
-  let last: Ticks | undefined
-  return () => {
-    const before = last
+import { readFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { systemClock } from '../base/clock.ts'
+import { cpuGroupFolders, readQuota } from './cpu-quotas.ts'
+
+export interface Machine {
+  /** Returns a file's text, which is empty if the file cannot be read. */
+  read(path: string): string
+  nowMs(): number
+  /** Returns the CPU time that this process has used. */
+  usedMs(): number
+  cores(): number
+}
+
+const thisMachine: Machine = {
+  read (path) {
     try {
-      last = parse(readStat())
+      return readFileSync(path, 'utf8')
     } catch {
-      last = undefined
+      return ''
     }
-    if (before === undefined || last === undefined || !(last.total > before.total)) return Infinity
-    return last.cores * (last.idle - before.idle) / (last.total - before.total)
+  },
+  nowMs: () => systemClock.monotonicMs(),
+  usedMs () {
+    const { user, system } = process.cpuUsage()
+    return (user + system) / 1000
+  },
+  cores: availableParallelism
+}
+
+/** A number of cores, and two counters whose growth gives the number in use. */
+interface Limit {
+  readonly cores: number
+  readonly used: number
+  readonly elapsed: number
+  readonly throttledPeriods?: number
+}
+
+export class IdleCores {
+  readonly #machine: Machine
+  #folders: string[] | undefined
+  #last = new Map<string, Limit>()
+
+  constructor (machine = thisMachine) {
+    this.#machine = machine
+  }
+
+  /** Returns the mean since the last call. It is 0 for the first call, and after a limit has changed. */
+  measure (): number {
+    const before = this.#last
+    this.#last = this.#readLimits()
+    return Math.min(...Array.from(this.#last, ([name, limit]) => idleBetween(before.get(name), limit)))
+  }
+
+  #readLimits (): Map<string, Limit> {
+    const { read, nowMs, usedMs, cores } = this.#machine
+    // Where the system does not tell what all processes use, this one's use has to do.
+    const own = { used: usedMs(), elapsed: nowMs() }
+    const limits = new Map([['cores', readAllowedCores(read) ?? { ...own, cores: cores() }]])
+    for (const folder of this.#folders ??= cpuGroupFolders(read)) {
+      const quota = readQuota(read, folder)
+      if (quota !== undefined) limits.set(folder, { ...quota, used: quota.usedMs ?? own.used, elapsed: own.elapsed })
+    }
+    return limits
   }
 }
 
-/** The first line sums up all cores: `cpu user nice system idle iowait irq softirq steal`. Each core's line follows. */
-function parse (stat: string): Ticks {
-  const ticks = stat.slice(0, stat.indexOf('\n')).split(/ +/).slice(1, 9).map(Number)
-  return {
-    idle: ticks[3]! + ticks[4]!,
-    total: ticks.reduce((sum, one) => sum + one),
-    cores: stat.match(/^cpu\d/gm)!.length
+function idleBetween (before: Limit | undefined, after: Limit): number {
+  if (before?.cores !== after.cores || after.elapsed <= before.elapsed) return 0
+  if (after.throttledPeriods !== before.throttledPeriods) return 0
+  // Only a busy thread asks, and it needs a whole core even if it got less.
+  return Math.max(0, after.cores - Math.max(1, (after.used - before.used) / (after.elapsed - before.elapsed)))
+}
+
+/** Each core has a line `cpuN user nice system idle iowait irq softirq steal`. Some sandboxes show only zeros. */
+function readAllowedCores (read: Machine['read']): Limit | undefined {
+  const ranges = /^Cpus_allowed_list:\s*(\S+)/m.exec(read('/proc/self/status'))?.[1]!.split(',')
+    .map(range => range.split('-').map(Number))
+  let [cores, total, idle] = [0, 0, 0]
+  for (const [, line] of read('/proc/stat').matchAll(/^cpu(\d.*)/gm)) {
+    const [core, ...ticks] = line!.split(/ +/, 9).map(Number)
+    if (ranges?.some(range => range[0]! <= core! && core! <= range.at(-1)!) === false) continue
+    cores++
+    total += ticks.reduce((sum, one) => sum + one, 0)
+    idle += ticks[3]! + (ticks[4] ?? 0)
   }
+  return total > 0 ? { cores, used: total - idle, elapsed: total / cores } : undefined
 }

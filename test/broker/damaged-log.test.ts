@@ -3,7 +3,7 @@
  */
 import t, { type Test } from 'tap'
 import { type DerivedState, ReplicaState } from '../../src/replica/replica-state.ts'
-import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
+import type { ActorId, MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
 import type { GroupEntry } from '../../src/actors/groups/group-entry.ts'
 import { GroupTable } from '../../src/actors/groups/group-table.ts'
 import { PartitionState } from '../../src/actors/partition/partition-state.ts'
@@ -93,6 +93,7 @@ async function made (
     }
   } as unknown as PartitionFactoryOptions)
   await factory.make(
+    0 as ActorId,
     { topicId: 'a', topic: 'a', partition: 0, config: {}, mayBegin: true, ...spec } as PartitionSpec,
     fresh
   ).catch((error: Error) => told.push(error.message))

@@ -6,6 +6,7 @@ import { formatAddress } from '../../src/base/address.ts'
 import { brokerConfig, type BrokerConfig } from '../../src/base/config/config.ts'
 import { listenersOf } from '../../src/base/config/listeners.ts'
 import { createMetrics } from '../../src/base/metrics/metrics.ts'
+import { createLoadBoard } from '../../src/runtime/load-board.ts'
 import { createSharedSlots } from '../../src/runtime/shared-slots.ts'
 import { createBuckets } from '../../src/runtime/shared-buckets.ts'
 import { createTopicMetrics } from '../../src/base/metrics/topic-metrics.ts'
@@ -284,6 +285,7 @@ export class SimBroker {
       listenerConfigs: listenersOf(config),
       metrics: createMetrics(2),
       topicMetrics: createTopicMetrics(1, 0),
+      loadBoard: createLoadBoard(1),
       cleanerSlots: createSharedSlots(1),
       loginSlots: createSharedSlots(1),
       replicationBuckets: createBuckets(),
@@ -390,6 +392,7 @@ export class SimBroker {
         await new Promise(resolve => {
           later(delayMs, resolve)
         }),
+      idleCores: () => 0,
       utilization: () => 0
     }
   }

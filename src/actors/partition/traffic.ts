@@ -19,12 +19,15 @@ const windowsMin = 2
 /** The minimum time that a partition stays on its first thread, and on a thread that it has moved to. */
 const firstStayMs = 500
 const stayMs = 10_000
+/** Appending this many bytes costs about as much as handling a small request. */
+const bytesPerRequest = 4096
 
 export class Traffic {
   readonly #own: ThreadIndex
   readonly #counts: Float64Array
   readonly #stayUntil: number
   #total = 0
+  #work = 0
   #windowStart: number
   #candidate = -1
   #windows = 0
@@ -40,12 +43,21 @@ export class Traffic {
   /**
    * Counts a request, and returns the thread that the partition should move to, if there is one.
    * @param thread  the thread of the request's connection, which equals the id of its network actor
+   * @param bytes   the size of the batch, if it is an append
    */
-  count (thread: number, now: number): ThreadIndex | undefined {
+  count (thread: number, now: number, bytes = 0): ThreadIndex | undefined {
+    this.#work += 1 + bytes / bytesPerRequest
     if (thread >= this.#counts.length) return undefined
     this.#counts[thread]! += 1
     if (++this.#total % requestsPerCheck !== 0 || now - this.#windowStart < windowMs) return undefined
     return this.#chooseThread(now)
+  }
+
+  /** Returns an estimate of the partition's work since the last call, as a number of small requests. */
+  takeWork (): number {
+    const work = this.#work
+    this.#work = 0
+    return work
   }
 
   #chooseThread (now: number): ThreadIndex | undefined {

@@ -359,6 +359,9 @@ export const metrics = {
 
   partitions: gauge('partitions', 'Partitions on this broker', { perThread: true }),
   partitionMoves: counter('partition_moves_total', 'Partitions moved to another thread'),
+  partitionsShed: counter('partitions_shed_total', 'Partitions that an overloaded thread gave away', {
+    perThread: true
+  }),
   actorRestarts: counter('actor_restarts_total', 'Actors restarted after a crash', { perThread: true }),
   threadRestarts: counter('thread_restarts_total', 'Threads replaced'),
   mailboxRefusals: counter(
@@ -419,7 +422,7 @@ export const metrics = {
   loopLagSeconds: gauge('event_loop_lag_seconds', 'Event loop lag of the thread in the latest sample', {
     perThread: true
   }),
-  overloaded: gauge('overloaded', '1 while the thread takes no connections from others, because requests queue up', {
+  overloaded: gauge('overloaded', '1 while requests queue up on the thread although the machine has idle time', {
     perThread: true
   }),
   loopUtilization: gauge('event_loop_utilization_ratio', 'Share of time the thread was busy in the latest sample', {

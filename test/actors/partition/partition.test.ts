@@ -126,7 +126,7 @@ async function setUp (t: Test, config: Partial<LogConfig>) {
       },
       pendingBytesMax: 64 << 20,
       traffic: new Traffic({ own: 0 as ThreadIndex, threads: 1, now: 0, fresh: true }),
-      move: () => undefined,
+      move: () => ({ run: () => {} }),
       wheel: 6 as ActorId,
       reads: {
         batches: (_plan, _bytesMax, done) => done(undefined, 0),

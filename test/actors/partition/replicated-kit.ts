@@ -182,7 +182,7 @@ export class PartitionCluster extends Cluster<PartitionState> {
           traffic: { count: () => this.wantsMove ? 1 : undefined } as unknown as Traffic,
           move: () => {
             this.moves++
-            return undefined
+            return { run: () => {} }
           },
           wheel: wheelId,
           clockJump: now => date.unconfirmedJump(now),

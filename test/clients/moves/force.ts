@@ -9,6 +9,7 @@ import { isMainThread, type MessagePort, threadId, workerData } from 'node:worke
 import { Connection } from '../../../src/net/connection.ts'
 import { Affinity } from '../../../src/net/kafka/moves/affinity.ts'
 import { ConnectionMoves, type Parcel } from '../../../src/net/kafka/moves/connection-moves.ts'
+import { ThreadLoad } from '../../../src/net/kafka/moves/thread-load.ts'
 import { Session } from '../../../src/net/kafka/session.ts'
 
 export interface Report {
@@ -38,7 +39,7 @@ if (!isMainThread && workerData?.threads !== undefined) {
     this.itinerary = { ...this.itinerary }
   }
   // No thread ever counts as overloaded.
-  ConnectionMoves.prototype.measure = () => {}
+  ThreadLoad.prototype.measure = () => {}
 
   // A session is served while it waits for its reservation. Holding it at once yields more moves for the same load.
   const { consider, reserve } = ConnectionMoves.prototype

@@ -39,6 +39,11 @@ const leadMin = 0.8
 /** The time after a first attempt to move in which there is no other. It doubles with each attempt. */
 const firstStayMs = 1000
 const stayMsMax = 64_000
+/** A longer time between two windows is a pause, and the threads' loads during it say nothing. */
+const pauseMsMin = 2000
+
+/** Stands for the thread of a connection whose work goes to several threads. */
+export const scattered = -1
 
 /** The part of an affinity that moves with its connection. */
 export interface Itinerary {
@@ -47,6 +52,8 @@ export interface Itinerary {
   /** The monotonic time before which the connection does not move. */
   readonly stayUntil: number
   readonly nextStayMs: number
+  /** The overloaded thread that last sent the connection home. */
+  readonly returnedBy?: number
 }
 
 export const itineraryFrom = (home: number): Itinerary => ({ home, stayUntil: 0, nextStayMs: firstStayMs })
@@ -60,6 +67,8 @@ export class Affinity implements RequestTally {
   /** The state of Boyer and Moore's majority vote, which needs no counter for each thread. */
   #candidate = -1
   #lead = 0
+  #calmSince = 0
+  #calmAt = -Infinity
 
   constructor (itinerary: Itinerary, threadOf: (actor: ActorId) => number, now: number) {
     this.itinerary = itinerary
@@ -76,7 +85,7 @@ export class Affinity implements RequestTally {
 
   /**
    * Counts a client request. At the end of a window in which the connection may move, returns the thread that got
-   * nearly all of its work, if there is one. That may be the connection's own thread.
+   * nearly all of its work, which may be its own, or else {@link scattered}.
    */
   choose (now: number): number | undefined {
     if (++this.#clientRequests < windowRequests) return undefined
@@ -84,12 +93,20 @@ export class Affinity implements RequestTally {
     const isBusy = now - this.#windowStart <= windowMsMax
     this.#clientRequests = this.#actorRequests = this.#lead = 0
     this.#windowStart = now
-    return isClear && isBusy && now >= this.itinerary.stayUntil ? this.#candidate : undefined
+    if (!isBusy || now < this.itinerary.stayUntil) return undefined
+    return isClear ? this.#candidate : scattered
+  }
+
+  /** Notes whether the threads were calm in this window, and returns for how long they have been without a pause. */
+  calmMs (isCalm: boolean, now: number): number {
+    if (!isCalm || now - this.#calmAt > pauseMsMin) this.#calmSince = now
+    this.#calmAt = now
+    return now - this.#calmSince
   }
 
   /** Called for each attempt to move, whatever its outcome. */
   extendStay (now: number): void {
-    const { home, nextStayMs } = this.itinerary
-    this.itinerary = { home, stayUntil: now + nextStayMs, nextStayMs: Math.min(2 * nextStayMs, stayMsMax) }
+    const { nextStayMs } = this.itinerary
+    this.itinerary = { ...this.itinerary, stayUntil: now + nextStayMs, nextStayMs: Math.min(2 * nextStayMs, stayMsMax) }
   }
 }

@@ -23,7 +23,7 @@ import { handleOf, type RawHandle } from '../../raw-handle.ts'
 import type { Session } from '../session.ts'
 import { Affinity, type Itinerary, itineraryFrom } from './affinity.ts'
 import { type MovedSession, saveSession } from './moved-session.ts'
-import { type LoadSample, ThreadLoad } from './thread-load.ts'
+import type { OtherThreads, ThreadLoad } from './thread-load.ts'
 
 /** The time that the source waits for a reservation. It serves the connection meanwhile. */
 const reserveMsMax = 1000
@@ -38,15 +38,10 @@ export interface MovePort {
   close(): void
 }
 
-export interface MoveOptions {
-  readonly thread: number
+export interface MoveOptions extends OtherThreads {
+  readonly load: ThreadLoad
   readonly listeners: readonly ListenerConfig[]
   threadOf(actor: ActorId): number
-  utilizationOf(thread: number): number
-  /** Returns what that thread last wrote into `metrics.overloaded`. */
-  isOverloaded(thread: number): boolean
-  /** Returns the mean number of the machine's idle cores since the last call. */
-  idleCores(): number
   /** Returns a port whose other end is passed to {@link ConnectionMoves.reserve} on that thread. */
   openPort(thread: number): MovePort
   /** Returns a message by which another thread finds the socket; undefined if it is closed. */
@@ -72,7 +67,6 @@ export interface MoveParts {
 export class ConnectionMoves {
   readonly #options: MoveOptions
   readonly #parts: MoveParts
-  readonly #load: ThreadLoad
   /** The functions that end the moves from this thread. */
   readonly #departures = new Map<Session, () => void>()
   readonly #reservations = new Set<MovePort>()
@@ -83,13 +77,11 @@ export class ConnectionMoves {
   constructor (options: MoveOptions, parts: MoveParts) {
     this.#options = options
     this.#parts = parts
-    this.#load = new ThreadLoad(options.idleCores)
   }
 
-  /** Call it once a second. */
-  measure (sample: LoadSample): void {
-    this.#load.measure(sample, this.#guests)
-    this.#parts.metrics.set(metrics.overloaded, Number(this.#load.isOverloaded))
+  /** The number of connections here that other threads have accepted. */
+  get guests (): number {
+    return this.#guests
   }
 
   /** Lets a session move from now on. @param itinerary  set if the session comes from another thread */
@@ -112,15 +104,11 @@ export class ConnectionMoves {
 
   // ---- the source
 
-  /** Called when {@link Affinity.choose} has named the thread that gets a session's requests. */
+  /** Called with each result of {@link Affinity.choose}. */
   consider (session: Session, wanted: number): void {
     if (this.#isStopped || this.#departures.size === departuresMax || this.#departures.has(session)) return
-    const { home } = session.affinity!.itinerary
-    if (wanted !== this.#options.thread) {
-      if (!this.#options.isOverloaded(wanted)) this.#depart(session, wanted)
-    } else if (home !== wanted && this.#load.sendsBack(this.#options.utilizationOf(home))) {
-      this.#depart(session, home)
-    }
+    const to = this.#options.load.destinationOf(session.affinity!, wanted, this.#options, this.#parts.gateway.now)
+    if (to !== undefined) this.#depart(session, to)
   }
 
   #depart (session: Session, to: number): void {

@@ -1,7 +1,8 @@
 /**
- * Decides whether a thread takes the connections whose requests it gets, or returns some of them. Serving a connection
+ * Decides whether a thread takes the connections whose requests it gets, or gives work away. Serving a connection
  * elsewhere always costs more CPU, so it pays only if requests queue up here and the machine has a core to spare.
  */
+import { type Affinity, scattered } from './affinity.ts'
 
 /** A thread that is busier than this may be overloaded. */
 const busyMin = 0.8
@@ -12,13 +13,17 @@ const busyMin = 0.8
 const queuedTurnMsMin = 0.25
 /** With fewer idle cores than this, the machine limits the throughput, and not the thread. */
 const overloadedIdleCoresMin = 0.1
-/** An overloaded thread returns guests if it is busier than this, and the machine has this many idle cores. */
+/** With this many idle cores, one counts as free. */
+const freeCoreMin = 0.5
+/** An overloaded thread returns guests if it is busier than this, and a core is free. */
 const saturatedMin = 0.95
-const returningIdleCoresMin = 0.5
 /** A guest returns only to a thread that is less busy than this. */
 const homeUtilizationMax = 0.5
 /** The share of its guests that a saturated thread returns at a time. */
 const returnShare = 1 / 4
+/** What a thread has given away comes back only after both threads together have had at most this load for so long. */
+export const calmLoadMax = 0.5
+export const calmSecondsMin = 5
 
 /** A thread's load in the last second. */
 export interface LoadSample {
@@ -28,9 +33,19 @@ export interface LoadSample {
   readonly turnMs: number
 }
 
+/** What a thread knows of the others, from their last samples. */
+export interface OtherThreads {
+  /** The index of this thread. */
+  readonly thread: number
+  utilizationOf(thread: number): number
+  isOverloaded(thread: number): boolean
+}
+
 export class ThreadLoad {
   /** Whether the thread takes no connections. */
   isOverloaded = false
+  /** Whether it is overloaded and a core is free, so that it should give work away. */
+  shouldShed = false
   readonly #idleCores: () => number
   /** The number of consecutive samples in which requests have queued up. */
   #queuedSamples = 0
@@ -47,16 +62,29 @@ export class ThreadLoad {
     // The first reading of a busy period only begins the measurement.
     const idleCores = this.#queuedSamples > 0 ? this.#idleCores() : 0
     this.isOverloaded = this.#queuedSamples > 1 && idleCores >= overloadedIdleCoresMin
-    const isSaturated = this.isOverloaded && utilization > saturatedMin && idleCores >= returningIdleCoresMin
+    this.shouldShed = this.isOverloaded && idleCores >= freeCoreMin
+    const isSaturated = this.shouldShed && utilization > saturatedMin
     // Only every second sample shows the effect of the last returns. A few guests always stay, so that their partitions
     // have no reason to follow those that left.
     this.#returns = isSaturated && this.#queuedSamples % 2 === 0 ? Math.floor(guests * returnShare) : 0
   }
 
-  /** Returns whether a busy guest should return to the thread that accepted it, and if so counts the return. */
-  sendsBack (homeUtilization: number): boolean {
-    if (this.#returns === 0 || homeUtilization >= homeUtilizationMax) return false
-    this.#returns--
-    return true
+  /**
+   * Returns the thread to which a busy connection should move, if any, and counts it if it is a return.
+   * @param wanted  the result of `Affinity.choose`
+   */
+  destinationOf (affinity: Affinity, wanted: number, others: OtherThreads, now: number): number | undefined {
+    const { home, returnedBy } = affinity.itinerary
+    const { thread, utilizationOf } = others
+    if (wanted === scattered || wanted === thread) {
+      if (!this.shouldShed || home === thread || utilizationOf(home) >= homeUtilizationMax) return undefined
+      // A guest whose partitions were given to several threads has lost its reason to be here, so all such may leave.
+      if (wanted === thread && this.#returns-- <= 0) return undefined
+      affinity.itinerary = { ...affinity.itinerary, returnedBy: thread }
+      return home
+    }
+    if (wanted !== returnedBy) return others.isOverloaded(wanted) ? undefined : wanted
+    const calmMs = affinity.calmMs(utilizationOf(thread) + utilizationOf(wanted) <= calmLoadMax, now)
+    return calmMs >= 1000 * calmSecondsMin ? wanted : undefined
   }
 }

@@ -1,10 +1,10 @@
 /** When a connection moves, and when a thread takes or returns one. */
 import t from 'tap'
 import type { ActorId } from '../../../../src/base/domain/ids.ts'
-import { Affinity, itineraryFrom } from '../../../../src/net/kafka/moves/affinity.ts'
+import { Affinity, itineraryFrom, scattered } from '../../../../src/net/kafka/moves/affinity.ts'
 import { type LoadSample, ThreadLoad } from '../../../../src/net/kafka/moves/thread-load.ts'
 
-const open = (): Affinity => new Affinity(itineraryFrom(0), actor => actor, 0)
+const open = (home = 0): Affinity => new Affinity(itineraryFrom(home), actor => actor, 0)
 
 /** Runs one window, in which request `i` goes to the threads `threadsOf(i)`. */
 function runWindow (affinity: Affinity, threadsOf: (i: number) => number[], now = 0): number | undefined {
@@ -19,9 +19,9 @@ function runWindow (affinity: Affinity, threadsOf: (i: number) => number[], now 
 t.test('a connection chooses the thread that gets nearly all of its requests', async t => {
   t.equal(runWindow(open(), () => [2]), 2)
   t.equal(runWindow(open(), i => [i < 3 ? 1 : 2]), 2)
-  t.equal(runWindow(open(), i => [i % 4 === 0 ? 1 : 2]), undefined)
-  t.equal(runWindow(open(), () => [1, 2, 2]), undefined, 'each request fans out')
-  t.equal(runWindow(open(), i => i === 0 ? [2] : []), undefined, 'most requests need no actor')
+  t.equal(runWindow(open(), i => [i % 4 === 0 ? 1 : 2]), scattered)
+  t.equal(runWindow(open(), () => [1, 2, 2]), scattered, 'each request fans out')
+  t.equal(runWindow(open(), i => i === 0 ? [2] : []), scattered, 'most requests need no actor')
   t.equal(runWindow(open(), () => [2], 16_000), undefined, 'it only polls')
 })
 
@@ -38,11 +38,13 @@ t.test('it stays twice as long after each attempt, up to about a minute', async 
 })
 
 /** Returns for each second whether the thread is overloaded, and how many of its guests it returns. */
-function run (seconds: number, sample: LoadSample, idleCores: number, guests = 32, home = 0.2): string[] {
+function run (seconds: number, sample: LoadSample, idleCores: number, guests = 32, home = 0.2, wanted = 0): string[] {
   const load = new ThreadLoad(() => idleCores)
+  const others = { thread: 0, utilizationOf: () => home, isOverloaded: () => false }
   return Array.from({ length: seconds }, () => {
     load.measure(sample, guests)
-    const returns = Array.from({ length: guests }, () => load.sendsBack(home)).filter(Boolean).length
+    const returns =
+      Array.from({ length: guests }, () => load.destinationOf(open(1), wanted, others, 0) === 1).filter(Boolean).length
     guests -= returns
     return load.isOverloaded ? `returns ${returns}` : 'takes'
   })
@@ -58,4 +60,19 @@ t.test('a thread returns guests only if that can raise the throughput', async t 
   t.equal(run(2, { utilization: 0.9, turnMs: 1 }, 1)[1], 'returns 0', 'it keeps up')
   t.equal(run(2, queued, 1, 32, 0.7)[1], 'returns 0', 'their own thread is busy')
   t.equal(run(2, queued, 1, 3)[1], 'returns 0', 'a few always stay')
+  t.equal(run(2, queued, 1, 3, 0.2, scattered)[1], 'returns 3', 'unless their partitions have left')
+  t.equal(run(2, queued, 0.3, 3, 0.2, scattered)[1], 'returns 0', 'which also needs a free core')
+})
+
+t.test('a guest that was returned comes back only once both threads are calm while it works', async t => {
+  const [guest, host, home] = [open(1), new ThreadLoad(() => 1), new ThreadLoad(() => 1)]
+  const seenFrom = (thread: number, load: number) => ({ thread, utilizationOf: () => load, isOverloaded: () => false })
+  for (let second = 0; second < 2; second++) host.measure({ utilization: 1, turnMs: 1 }, 4)
+  t.equal(host.destinationOf(guest, 0, seenFrom(0, 0), 0), 1)
+  const leavesAt = (wanted: number, load: number, first: number): number | undefined =>
+    Array.from({ length: 10 }, (_, i) => first + i)
+      .find(second => home.destinationOf(guest, wanted, seenFrom(1, load), 1000 * second) === wanted)
+  t.equal(leavesAt(0, 0.3, 0), undefined)
+  t.equal(leavesAt(0, 0.2, 30), 35)
+  t.equal(leavesAt(2, 0.3, 40), 40, 'it follows its partition to a third thread at once')
 })

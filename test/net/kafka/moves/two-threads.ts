@@ -11,6 +11,7 @@ import { Quotas } from '../../../../src/net/gateway/quotas.ts'
 import { Rights } from '../../../../src/net/gateway/rights.ts'
 import { SecurityCache } from '../../../../src/net/gateway/security-cache.ts'
 import type { MovePort } from '../../../../src/net/kafka/moves/connection-moves.ts'
+import { ThreadLoad } from '../../../../src/net/kafka/moves/thread-load.ts'
 import { guard } from '../../../../src/net/kafka/rights/rules.ts'
 import type { Session } from '../../../../src/net/kafka/session.ts'
 import { createSharedSlots } from '../../../../src/runtime/shared-slots.ts'
@@ -54,7 +55,7 @@ export class TwoThreads {
         threadOf: () => 1,
         utilizationOf: () => 0,
         isOverloaded: () => false,
-        idleCores: () => 0,
+        load: new ThreadLoad(() => 0),
         nameSocket,
         copySocket: (name: SocketName) => pair.copySocket(name),
         openPort: (to: number) => pair.#openPort(to)

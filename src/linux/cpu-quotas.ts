@@ -1,0 +1,54 @@
+/**
+ * Finds and reads the CPU quotas that bind this process, in both versions of cgroups. See proc_pid_mountinfo(5), and
+ * the kernel's "CFS Bandwidth Control" and "Control Group v2".
+ */
+
+/** Returns a file's text, which is empty if the file cannot be read. */
+type Read = (path: string) => string
+
+export interface Quota {
+  readonly cores: number
+  /** The CPU time of all processes in the group. Undefined if version 1 accounts for it in another hierarchy. */
+  readonly usedMs: number | undefined
+  /** The number of periods in which the group has used up its quota. */
+  readonly throttledPeriods: number
+}
+
+/** Returns the folders of this process's group and of all ancestors that it can see. */
+export function cpuGroupFolders (read: Read): string[] {
+  const groups = read('/proc/self/cgroup')
+  // A system may mount both versions, but the controller belongs to version 2 only if version 1 does not have it.
+  const firstVersionPath = /^\d+:(?:[^:]*,)?cpu(?:,[^:]*)?:(.*)/m.exec(groups)?.[1]
+  const path = firstVersionPath ?? /^0::(.*)/m.exec(groups)?.[1]
+  if (path === undefined) return []
+  const type = firstVersionPath === undefined ? / - cgroup2 / : / - cgroup \S+ (\S*,)?cpu(,|$)/
+  const names = namesOf(path)
+  return read('/proc/self/mountinfo').split('\n').filter(line => type.test(line)).flatMap(line => {
+    const [root, mountPoint] = line.split(' ').slice(3, 5).map(unescapeOctal)
+    // A container's mount shows only the part of the hierarchy below its root.
+    const hidden = namesOf(root!)
+    if (hidden.some((name, depth) => name !== names[depth])) return []
+    const visible = [mountPoint!, ...names.slice(hidden.length)]
+    return visible.map((_, depth) => visible.slice(0, depth + 1).join('/'))
+  })
+}
+
+/** Returns undefined if the group has no quota, which version 1 writes as -1 and version 2 as `max`. */
+export function readQuota (read: Read, folder: string): Quota | undefined {
+  const file = (name: string): string => read(`${folder}/${name}`).trim()
+  const [quota, period] = (file('cpu.max') || `${file('cpu.cfs_quota_us')} ${file('cpu.cfs_period_us')}`).split(' ')
+  const cores = Number(quota) / Number(period)
+  if (!(cores > 0)) return undefined
+  const stat = file('cpu.stat')
+  const usedMs = Number(/^usage_usec (\d+)/m.exec(stat)?.[1] ?? Number.parseInt(file('cpuacct.usage')) / 1000) / 1000
+  return {
+    cores,
+    usedMs: Number.isNaN(usedMs) ? undefined : usedMs,
+    throttledPeriods: Number(/^nr_throttled (\d+)/m.exec(stat)?.[1] ?? 0)
+  }
+}
+
+const namesOf = (path: string): string[] => path.split('/').filter(name => name !== '')
+
+const unescapeOctal = (text: string): string =>
+  text.replaceAll(/\\([0-7]{3})/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 8)))
