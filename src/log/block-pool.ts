@@ -21,6 +21,8 @@ export interface BlockHolder {
 
 export class Block {
   readonly bytes: Uint8Array<ArrayBuffer>
+  /** The part of a lent batch that fills this block, until it is copied or taken for a write. */
+  uncopied: Uint8Array | undefined
   /** The number of bytes in use, counted from the start. */
   used = 0
   /** The position and offset of the first batch that begins in this block; -1 if none does. */
@@ -139,6 +141,7 @@ export class BlockPool {
   give (block: Block): void {
     if (block.retired) this.#unlink(block)
     block.holder = undefined
+    block.uncopied = undefined
     block.next = undefined
     // A reader may still hold views of the block in this turn. The block is then left to the garbage collector, as is
     // any block above the pool's limit.

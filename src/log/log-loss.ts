@@ -5,6 +5,7 @@
 import type { Offset } from '../base/domain/ids.ts'
 import type { Disk } from '../disk/disk.ts'
 import type { FoundCheckpoint, LogPoint } from './checkpoint.ts'
+import { isPadding } from './padding.ts'
 import { endOfBatchesAfter } from './scan.ts'
 import { offsetOfName, segmentPath } from './segment.ts'
 
@@ -52,7 +53,8 @@ export async function reportLoss (
   const ends = [markedEnd ?? 0, checkpoint?.state.written.offset ?? 0]
   let bytes = tailBytes
   for (const base of later) bytes += (await disk.stat(segmentPath(directory, base, 'log')))!.size
-  const isCut = bytes > 0 || later.length > 0
+  const endPath = segmentPath(directory, end.segmentBase, 'log')
+  const isCut = later.length > 0 || (bytes > 0 && !await isPadding(disk, endPath, end.segmentSize, tailBytes))
   // A log that has recorded the end of its acknowledged batches needs no estimate.
   const isEstimated = isRelaxed && (markedEnd ?? 0) === 0
   if (isEstimated) ends.push(...names.flatMap(name => offsetOfName(name, 'snapshot') ?? []))
@@ -65,6 +67,8 @@ export async function reportLoss (
   }
   const endOffset = Math.max(...ends, later.at(-1) ?? 0) as Offset
   const loss = endOffset > end.offset ? { fromOffset: end.offset, endOffset, bytes, segments: later.length } : undefined
-  if (loss !== undefined || (isEstimated && (isCut || markedEnd === 0))) await onLoss?.(loss)
+  // After a power loss, even padding may stand where batches were.
+  const isUnsure = isCut || markedEnd === 0 || (bytes > 0 && checkpoint?.sameBoot === false)
+  if (loss !== undefined || (isEstimated && isUnsure)) await onLoss?.(loss)
   return loss
 }

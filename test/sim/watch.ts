@@ -176,9 +176,9 @@ export class Watch {
       if (opened.state === 'ready') watch.#opened(opened.log, options.disk, snapshot)
       return opened
     }
-    Log.prototype.append = function (batch, term, lastOffsetDelta, maxTimestamp) {
+    Log.prototype.append = function (batch, term, lastOffsetDelta, maxTimestamp, lender) {
       const view = watch.#byLog.get(this)
-      const base = append.call(this, batch, term, lastOffsetDelta, maxTimestamp)
+      const base = append.call(this, batch, term, lastOffsetDelta, maxTimestamp, lender)
       if (view !== undefined) watch.#appended(view, entryOf(batch, 0, base, term, watch.#keepsBatches))
       return base
     }

@@ -1,0 +1,38 @@
+/**
+ * The zeros with which a busy, unsynced log rounds its file up to whole units.
+ *
+ * Linux sizes the page cache's folios by the write that first touches them, and much of its work is per folio. Appends
+ * of a few KiB thus pay for each page, whereas a padded write gets one folio for the whole unit.
+ */
+import { readAt } from '../disk/checked-file.ts'
+import type { Disk } from '../disk/disk.ts'
+
+const unitBytes = 64 * 1024
+/** A slower log saves little, and the kernel would often write its zeros to the disk before batches replace them. */
+const unitMsMax = 100
+
+const roundedUp = (size: number): number => Math.ceil(size / unitBytes) * unitBytes
+
+export class Padding {
+  #unitBeganMs = -Infinity
+
+  /** Returns the number of zeros to add to a write of the file's bytes from `start` to `end`. */
+  bytesAfter (start: number, end: number, nowMs: number): number {
+    if (end <= roundedUp(start)) return 0
+    const isBusy = start > unitBytes && nowMs - this.#unitBeganMs <= unitMsMax
+    this.#unitBeganMs = nowMs
+    return isBusy ? roundedUp(end) - end : 0
+  }
+}
+
+/** Whether exactly the padding follows the batches of a file, which end at `size`. */
+export async function isPadding (disk: Disk, path: string, size: number, tailBytes: number): Promise<boolean> {
+  if (tailBytes === 0 || size <= unitBytes || size + tailBytes !== roundedUp(size)) return false
+  const file = await disk.open(path, 'read')
+  try {
+    const tail = new Uint8Array(tailBytes)
+    return await readAt(file, tail, size) === tailBytes && tail.every(byte => byte === 0)
+  } finally {
+    await file.close()
+  }
+}
