@@ -66,6 +66,20 @@ export function benchOptions (args: readonly string[] = process.argv.slice(2)): 
   }
 }
 
+/** Removes an option that only one bench has from the arguments, before {@link benchOptions} reads them. */
+export function takeOption (name: string): string | undefined {
+  const at = process.argv.indexOf(name)
+  return at === -1 ? undefined : process.argv.splice(at, 2)[1]
+}
+
+/** As {@link takeOption}, for a positive integer. */
+export function takeCount (name: string): number | undefined {
+  const text = takeOption(name)
+  if (text === undefined) return undefined
+  if (!/^[1-9]\d*$/.test(text)) throw new Error(`${name} ${text}: expected a positive integer`)
+  return Number(text)
+}
+
 /** The values of a setting to go through: for a smoke run the last one stands for all. */
 export function values<T> (options: Pick<BenchOptions, 'smoke'>, all: readonly T[]): readonly T[] {
   return options.smoke ? all.slice(-1) : all
@@ -305,11 +319,11 @@ export function printResults (lines: readonly Result[]): void {
  * comparison find it warm. At most 4 GiB.
  */
 export function warmMemory (bytes: number): void {
-  const mebibytes = Math.ceil(Math.min(bytes, 2 ** 32) / 2 ** 20)
-  execFileSync(process.execPath, [
-    '-e',
-    `const kept = []; for (let i = 0; i < ${mebibytes}; i++) kept.push(Buffer.allocUnsafeSlow(1 << 20).fill(1))`
-  ])
+  if (bytes === 0) return
+  const script = `const memory = Buffer.allocUnsafeSlow(${Math.ceil(Math.min(bytes, 2 ** 32))})
+    for (let at = 0; at < memory.length; at += 4096) memory[at] = 1`
+  // Huge pages save most of the page faults.
+  execFileSync(process.execPath, ['-e', script], { env: { ...process.env, GLIBC_TUNABLES: 'glibc.malloc.hugetlb=1' } })
 }
 
 /** Waits until the disk holds what was written, so that one run does not pay for the one before. */

@@ -2,14 +2,18 @@
  * Throughput and what it costs over all three servers: 1 KiB records in batches, three copies, two of them in sync
  * before the answer.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { deleteTopics } from '../../src/protocol/apis/delete-topics.ts'
 import { ClusterClient } from '../../test/cluster/cluster-client.ts'
 import { settleDisk, warmMemory } from '../harness.ts'
-import { runKafkaTool } from '../peers/kafka.ts'
+import { countedAfterMs } from '../broker-metrics.ts'
+import { type ClientRun, type Driven, javaProducer } from '../peers/clients.ts'
+import { untilIdle, watchUsage } from '../usage.ts'
+import { cpuOfProcess } from '../process-stats.ts'
 import { runLoad } from '../raw-loader.ts'
 import type { Values } from './figures.ts'
 import { topicWithThree } from './topics.ts'
-import { type ClusterSubject, costSince, cpuOf, memoryOf } from './subject.ts'
+import { type ClusterCost, type ClusterSubject, costSince, cpuOf, memoryOf, pidsOf } from './subject.ts'
 
 export interface ProduceSettings {
   readonly partitions: number
@@ -17,7 +21,21 @@ export interface ProduceSettings {
   readonly messages: number
 }
 
-const withinMs = 600_000
+interface Brokers {
+  readonly addresses: readonly string[]
+  readonly pids: readonly number[]
+  /** Kafka has no metrics page, so its requests are not counted. */
+  readonly isKafka?: boolean
+}
+
+interface Produced extends Driven {
+  readonly ranSeconds: number
+  readonly cost: ClusterCost
+  readonly perRequest: Values
+}
+
+const produceRequests = /^ringmq_requests_total\{api="produce"\} (\S+)$/gm
+const ringMessages = /^ringmq_ring_messages_total\S* (\S+)$/gm
 const natsConnections = 64
 const natsInFlight = 8
 let topics = 0
@@ -32,47 +50,75 @@ export async function produceOnce (subject: ClusterSubject, settings: ProduceSet
   return subject.name === 'nats' ? await publish(subject, settings) : await produceKafka(subject, settings)
 }
 
-async function produceKafka (
-  subject: ClusterSubject,
-  { partitions, valueBytes, messages }: ProduceSettings
-): Promise<Values> {
-  const client = new ClusterClient({ addresses: subject.addresses, answerMs: 10_000 })
+async function produceKafka (subject: ClusterSubject, settings: ProduceSettings): Promise<Values> {
+  const brokers = { addresses: subject.addresses, pids: pidsOf(subject), isKafka: subject.name === 'kafka' }
+  const counted = brokers.isKafka ? undefined : await ringMessagesOf(brokers)
+  const { bytes, seconds, latencyMs, cost, perRequest } = await produceReplicated(brokers, settings)
+  return {
+    'MB/s': bytes / seconds / 1e6,
+    ...costs(subject, cost, bytes),
+    'p50 ms': latencyMs!.p50,
+    'p99 ms': latencyMs!.p99,
+    ...perRequest,
+    ...await counted?.()
+  }
+}
+
+/** Sums the matching lines of all brokers' metrics pages. */
+async function countOf ({ addresses }: Brokers, lines: RegExp): Promise<number> {
+  const pages = await Promise.all(addresses.map(async at => await (await fetch(`http://${at}/metrics`)).text()))
+  return [...pages.join('\n').matchAll(lines)].reduce((sum, [, value]) => sum + Number(value), 0)
+}
+
+/** Returns a function that tells how many messages have crossed a ring for each produce request since this call. */
+export async function ringMessagesOf (brokers: Brokers): Promise<() => Promise<Values>> {
+  const read = async (): Promise<[number, number]> => {
+    await sleep(countedAfterMs)
+    return [await countOf(brokers, ringMessages), await countOf(brokers, produceRequests)]
+  }
+  const [messagesBefore, requestsBefore] = await read()
+  return async () => {
+    const [messages, requests] = await read()
+    return { 'ring messages per request': (messages - messagesBefore) / (requests - requestsBefore) }
+  }
+}
+
+/** Writes a temporary topic with the Java client. All figures are sums over the brokers. */
+export async function produceReplicated (
+  brokers: Brokers,
+  settings: ProduceSettings & Pick<ClientRun, 'args'>
+): Promise<Produced> {
+  const { addresses, pids, isKafka = false } = brokers
+  const { partitions, messages } = settings
+  const client = new ClusterClient({ addresses, answerMs: 10_000 })
   const topic = `produce-${process.pid}-${topics++}`
   try {
-    await topicWithThree(client, subject.addresses, topic, partitions)
-    const before = cpuOf(subject)
-    const { stdout } = await runKafkaTool('producerPerformance', [
-      '--topic',
-      topic,
-      '--num-records',
-      String(messages),
-      '--record-size',
-      String(valueBytes),
-      '--throughput',
-      '-1',
-      '--bootstrap-server',
-      subject.addresses.join(),
-      '--command-property',
-      'acks=all'
-    ], { withinMs })
+    await topicWithThree(client, addresses, topic, partitions)
+    const requestsBefore = isKafka ? 0 : await countOf(brokers, produceRequests)
+    const before = pids.map(cpuOfProcess)
+    const used = watchUsage(pids)
+    const driven = await javaProducer({ ...settings, addresses, topic, isWarm: true })
     // Followers may still have some of it to do.
-    await new Promise(resolve => setTimeout(resolve, 1000))
-    const values = costs(subject, before, messages * valueBytes)
-    const last = /(\d+) records sent, ([\d.]+) records\/sec.* (\d+) ms 50th, \d+ ms 95th, (\d+) ms 99th/.exec(stdout)
-    if (last === null || Number(last[1]) !== messages) throw new Error(`ProducerPerformance: ${stdout.slice(-1000)}`)
+    await untilIdle(pids)
+    const { ranSeconds, wakeUps, reads, writes } = used()
+    const cost = costSince(before, pids.map(cpuOfProcess))
     let held = 0
     for (let partition = 0; partition < partitions; partition++) held += await client.endOf(topic, partition)
     // Control batches take offsets too.
     if (held < messages) throw new Error(`${topic} holds ${held} records, not ${messages}`)
-    return {
-      'MB/s': Number(last[2]) * valueBytes / 1e6,
-      ...values,
-      'p50 ms': Number(last[3]),
-      'p99 ms': Number(last[4])
+    if (isKafka) return { ...driven, ranSeconds, cost, perRequest: {} }
+    const requests = await countOf(brokers, produceRequests) - requestsBefore
+    const perRequest = {
+      'KB per request': driven.bytes / 1000 / requests,
+      'wake-ups per request': wakeUps / requests,
+      'read calls per request': reads / requests,
+      'write calls per request': writes / requests
     }
+    return { ...driven, ranSeconds, cost, perRequest }
   } finally {
     await client.ask(deleteTopics, 6, { topics: [{ name: topic }], timeoutMs: 10_000 }, () => true).catch(() => {})
     await client.close()
+    await untilIdle(pids)
   }
 }
 
@@ -95,14 +141,13 @@ async function publish (subject: ClusterSubject, { valueBytes, messages }: Produ
   })
   return {
     'MB/s': outcome.bytes / outcome.seconds / 1e6,
-    ...costs(subject, before, outcome.bytes),
+    ...costs(subject, costSince(before, cpuOf(subject)), outcome.bytes),
     'p50 ms': outcome.latencyMs?.p50 ?? NaN,
     'p99 ms': outcome.latencyMs?.p99 ?? NaN
   }
 }
 
-function costs (subject: ClusterSubject, before: ReturnType<typeof cpuOf>, bytes: number): Values {
-  const { user, system, byServer } = costSince(before, cpuOf(subject))
+function costs (subject: ClusterSubject, { user, system, byServer }: ClusterCost, bytes: number): Values {
   const gigabytes = bytes / 1e9
   const { mebibytes, peakMebibytes } = memoryOf(subject)
   const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0)

@@ -3,10 +3,9 @@
  * servers on one machine, RingMQ beside Kafka and, for throughput, NATS. Servers are measured one after the other, each
  * warmed first; figures of the others are kept for the machine (bench/cluster/figures.ts).
  */
-import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { enterNamespaces, isInside } from '../../test/cluster/namespaces.ts'
-import { benchOptions, type Settings, wants } from '../harness.ts'
+import { benchOptions, type Settings, takeCount, takeOption, wants } from '../harness.ts'
 import type { Flush } from '../subjects.ts'
 import { electionStorm, type Failure, failOver } from './failover.ts'
 import { Figures, markdownTable, type ServerName, type Values } from './figures.ts'
@@ -15,7 +14,7 @@ import { startKafkaCluster } from './kafka-cluster.ts'
 import { idle, steady } from './many-partitions.ts'
 import { startNatsCluster } from './nats-cluster.ts'
 import { produceOnce } from './produce.ts'
-import { type ClusterSubject, nodes, startRingmqCluster } from './subject.ts'
+import { type ClusterSubject, startRingmqCluster } from './subject.ts'
 
 interface Contestant {
   readonly server: ServerName
@@ -34,14 +33,10 @@ interface Row {
   run(subject: ClusterSubject): Promise<Values>
 }
 
-const argument = (name: string): string | undefined => {
-  const at = process.argv.indexOf(name)
-  return at === -1 ? undefined : process.argv.splice(at, 2)[1]
-}
 const given = process.argv.slice(1)
-const root = argument('--root')
-/** Of each broker. Three of them share the machine: on two cores one thread each is what its users would give them. */
-const threads = Number(argument('--threads') ?? Math.max(1, Math.floor(availableParallelism() / nodes)))
+const root = takeOption('--root')
+/** Without the option, each broker has its default threads. */
+const threads = takeCount('--threads')
 const options = benchOptions()
 const { smoke } = options
 const size = (real: number, tiny: number): number => smoke ? tiny : real
@@ -152,7 +147,11 @@ async function start ({ server, flush }: Contestant): Promise<ClusterSubject> {
 /** All rounds of one row on one kind of cluster, which is started only if something is to be measured. */
 async function measure (row: Row, contestant: Contestant): Promise<void> {
   let subject: ClusterSubject | undefined
-  const settings = { ...row.settings, flush: contestant.flush, ...contestant.server === 'ringmq' ? { threads } : {} }
+  const settings = {
+    ...row.settings,
+    flush: contestant.flush,
+    ...contestant.server === 'ringmq' ? { threads: threads ?? 'default' } : {}
+  }
   try {
     for (let round = 0; round < row.rounds; round++) {
       const line = await figures.measure({ row: row.name, server: contestant.server, settings, round }, async () => {

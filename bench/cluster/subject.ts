@@ -43,20 +43,21 @@ export interface RingmqClusterOptions {
   readonly network: NetworkKind
   /** Of the checkout that is measured. */
   readonly root: string | undefined
-  readonly threads: number
+  /** Undefined leaves each broker its default. */
+  readonly threads: number | undefined
+  readonly folder?: string
 }
 
 export async function startRingmqCluster (
-  { flush, network: kind, root, threads }: RingmqClusterOptions
+  { flush, network: kind, root, threads, folder = dataFolder(`cluster-${flush}`) }: RingmqClusterOptions
 ): Promise<ClusterSubject> {
-  const folder = dataFolder(`cluster-${flush}`)
   rmSync(folder, { recursive: true, force: true })
   const network = await openNetwork(kind, nodes)
   const cluster = await Cluster.start({
     network,
     folder,
     root,
-    flags: ['--log-flush', flush, '--threads', String(threads)]
+    flags: ['--log-flush', flush, ...threads === undefined ? [] : ['--threads', String(threads)]]
   })
   // The first start of a checkout strips types, and keeps the stripper in memory; what it compiled serves the next.
   for (const { index } of cluster.nodes) {
@@ -82,6 +83,10 @@ export async function startRingmqCluster (
       await network.close()
     }
   }
+}
+
+export function pidsOf (subject: ClusterSubject): number[] {
+  return subject.addresses.flatMap((_, index) => subject.pidOf(index) ?? [])
 }
 
 /** CPU of all servers that run. */

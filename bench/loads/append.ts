@@ -179,6 +179,19 @@ class Connection {
 
 /** Runs warm-up and load. @throws when an answer is wrong or a connection ends */
 export async function runAppends (load: AppendLoad, protocols: readonly AppendProtocol[]): Promise<AppendOutcome> {
+  const appends = await openAppends(load, protocols)
+  try {
+    return await appends.run()
+  } finally {
+    appends.close()
+  }
+}
+
+/** Opens the connections of a load, which can then run several times. */
+export async function openAppends (
+  load: AppendLoad,
+  protocols: readonly AppendProtocol[]
+): Promise<{ run(): Promise<AppendOutcome>, close(): void }> {
   const connections = protocols.map(protocol => new Connection(protocol, load))
   await Promise.all(connections.map(connection => connection.connected))
   const run = async (size: PhaseSize): Promise<Phase> => {
@@ -188,7 +201,7 @@ export async function runAppends (load: AppendLoad, protocols: readonly AppendPr
     await phase.finished
     return phase
   }
-  try {
+  const measure = async (): Promise<AppendOutcome> => {
     await run({ requests: load.warmupRequests, secondsMax: load.warmupSecondsMax ?? load.secondsMax })
     const rejections = (): number => protocols.reduce((sum, protocol) => sum + (protocol.refused ?? 0), 0)
     const rejectedBefore = rejections()
@@ -203,7 +216,6 @@ export async function runAppends (load: AppendLoad, protocols: readonly AppendPr
       refused,
       latencyMs: percentiles(phase.latencies.subarray(0, phase.done))
     }
-  } finally {
-    for (const connection of connections) connection.close()
   }
+  return { run: measure, close: () => connections.forEach(connection => connection.close()) }
 }

@@ -1,6 +1,6 @@
 /**
- * The clients that users have, as loads: Kafka's perf tools and franz-go. Each measures the server's CPU around its
- * run.
+ * The clients that users have: Kafka's perf tools and franz-go. A driver only runs its client, and a load also measures
+ * the server's CPU around that.
  */
 import { existsSync, mkdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,6 +9,7 @@ import { Client } from '../loads/client.ts'
 import { cpuSince, runProgram } from '../process-stats.ts'
 import type { Subject } from '../subjects.ts'
 import { runKafkaTool } from './kafka.ts'
+import { runWarmTool } from './warm-tools.ts'
 
 export interface ClientLoad {
   readonly subject: Subject
@@ -19,18 +20,26 @@ export interface ClientLoad {
   readonly topicSettings?: Readonly<Record<string, string>>
 }
 
-const withinMs = 300_000
+export interface ClientRun extends Pick<ClientLoad, 'topic' | 'messages' | 'valueBytes'> {
+  readonly addresses: readonly string[]
+  /** Runs a Java tool in the long-lived JVM. */
+  readonly isWarm?: boolean
+  /** Further properties of Java's producer, or further arguments of its consumer. */
+  readonly args?: readonly string[]
+}
 
-/** Makes the topic, runs `work`, and checks how many records the topic holds afterwards. */
-async function around (
-  load: ClientLoad,
-  work: () => Promise<Omit<Measurement, 'checksum' | 'cpu' | 'peakRssBytes'>>
-): Promise<Measurement> {
+export type Driven = Omit<Measurement, 'checksum' | 'cpu' | 'peakRssBytes'>
+export type Driver = (run: ClientRun) => Promise<Driven>
+
+const withinMs = 600_000
+
+/** Makes the topic, runs the client, and checks how many records the topic holds afterwards. */
+async function around (load: ClientLoad, driver: Driver): Promise<Measurement> {
   const client = await Client.connect(load.subject.port)
   try {
     await client.createTopic(load.topic, load.partitions, load.topicSettings)
     const before = load.subject.server.cpu
-    const measured = await work()
+    const measured = await driver({ ...load, addresses: [`127.0.0.1:${load.subject.port}`] })
     const cpu = cpuSince(before, load.subject.server.cpu)
     const held = (await client.offsets(load.topic, load.partitions, -1)).reduce((sum, offset) => sum + offset, 0)
     if (held !== load.messages) throw new Error(`${load.topic} holds ${held} messages, not ${load.messages}`)
@@ -45,64 +54,62 @@ async function around (
   }
 }
 
-const address = (load: ClientLoad): string => `127.0.0.1:${load.subject.port}`
+const toolsOf = ({ isWarm = false }: ClientRun): typeof runWarmTool => isWarm ? runWarmTool : runKafkaTool
 
 /** Kafka's ProducerPerformance as fast as it can, with its default batching and acks=all. */
-export async function javaProduce (load: ClientLoad): Promise<Measurement> {
-  return await around(load, async () => {
-    const { stdout } = await runKafkaTool('producerPerformance', [
-      '--topic',
-      load.topic,
-      '--num-records',
-      String(load.messages),
-      '--record-size',
-      String(load.valueBytes),
-      '--throughput',
-      '-1',
-      '--bootstrap-server',
-      address(load),
-      '--command-property',
-      'acks=all'
-    ], { withinMs })
-    // "N records sent, R records/sec (X MB/sec), … ms avg latency, … ms max latency, A ms 50th, B ms 95th, C ms 99th, D
-    // ms 99.9th."
-    const last =
-      /(\d+) records sent, ([\d.]+) records\/sec.* (\d+) ms 50th, \d+ ms 95th, (\d+) ms 99th, (\d+) ms 99\.9th/.exec(
-        stdout
-      )
-    if (last === null || Number(last[1]) !== load.messages) {
-      throw new Error(`ProducerPerformance: ${stdout.slice(-1000)}`)
-    }
-    return {
-      messages: load.messages,
-      bytes: load.messages * load.valueBytes,
-      seconds: load.messages / Number(last[2]),
-      latencyMs: { p50: Number(last[3]), p99: Number(last[4]), p999: Number(last[5]) }
-    }
-  })
+export async function javaProducer (load: ClientRun): Promise<Driven> {
+  const { stdout } = await toolsOf(load)('producerPerformance', [
+    '--topic',
+    load.topic,
+    '--num-records',
+    String(load.messages),
+    '--record-size',
+    String(load.valueBytes),
+    '--throughput',
+    '-1',
+    '--bootstrap-server',
+    load.addresses.join(),
+    '--command-property',
+    'acks=all',
+    ...load.args ?? []
+  ], { withinMs })
+  // "N records sent, R records/sec (X MB/sec), … ms avg latency, … ms max latency, A ms 50th, B ms 95th, C ms 99th, D
+  // ms 99.9th."
+  const last = /(\d+) records sent, ([\d.]+) records\/sec.* (\d+) ms 50th, \d+ ms 95th, (\d+) ms 99th, (\d+) ms 99\.9th/
+    .exec(
+      stdout
+    )
+  if (last === null || Number(last[1]) !== load.messages) {
+    throw new Error(`ProducerPerformance: ${stdout.slice(-1000)}`)
+  }
+  return {
+    messages: load.messages,
+    bytes: load.messages * load.valueBytes,
+    seconds: load.messages / Number(last[2]),
+    latencyMs: { p50: Number(last[3]), p99: Number(last[4]), p999: Number(last[5]) }
+  }
 }
 
 /** Kafka's ConsumerPerformance from the start to the end of a topic that holds the messages. */
-export async function javaFetch (load: ClientLoad): Promise<Measurement> {
-  return await around(load, async () => {
-    const { stdout } = await runKafkaTool('consumerPerformance', [
-      '--topic',
-      load.topic,
-      '--num-records',
-      String(load.messages),
-      '--bootstrap-server',
-      address(load),
-      '--hide-header',
-      '--timeout',
-      '30000'
-    ], { withinMs })
-    // start, end, MB, MB/s, messages, messages/s, rebalance ms, fetch ms, fetch MB/s, fetch messages/s
-    const fields = stdout.trim().split('\n').at(-1)!.split(',').map(field => field.trim())
-    if (fields.length < 10 || Number(fields[4]) < load.messages) {
-      throw new Error(`ConsumerPerformance: ${stdout.slice(-1000)}`)
-    }
-    return { messages: load.messages, bytes: load.messages * load.valueBytes, seconds: Number(fields[7]) / 1000 }
-  })
+export async function javaConsumer (load: ClientRun): Promise<Driven> {
+  const { stdout } = await toolsOf(load)('consumerPerformance', [
+    '--topic',
+    load.topic,
+    '--num-records',
+    String(load.messages),
+    '--bootstrap-server',
+    load.addresses.join(),
+    '--hide-header',
+    '--timeout',
+    '30000',
+    ...load.args ?? []
+  ], { withinMs })
+  // start, end, MB, MB/s, messages, messages/s, rebalance ms, fetch ms, fetch MB/s, fetch messages/s
+  const fields = stdout.trim().split('\n').at(-1)!.split(',').map(field => field.trim())
+  if (fields.length < 10 || Number(fields[4]) < load.messages) {
+    throw new Error(`ConsumerPerformance: ${stdout.slice(-1000)}`)
+  }
+  return { messages: load.messages, bytes: load.messages * load.valueBytes, seconds: Number(fields[7]) / 1000 }
 }
 
 /** Builds the franz-go load unless it is there and newer than its source. */
@@ -116,29 +123,28 @@ async function franz (): Promise<string> {
   return program
 }
 
-async function runFranz (verb: 'produce' | 'consume', load: ClientLoad): Promise<Measurement> {
+async function runFranz (verb: 'produce' | 'consume', load: ClientRun): Promise<Driven> {
   const program = await franz()
-  return await around(load, async () => {
-    const { stdout } = await runProgram(program, [
-      verb,
-      '--broker',
-      address(load),
-      '--topic',
-      load.topic,
-      '--records',
-      String(load.messages),
-      '--value-bytes',
-      String(load.valueBytes)
-    ], { withinMs })
-    const { messages, bytes, seconds } = JSON.parse(stdout) as { messages: number, bytes: number, seconds: number }
-    if (messages !== load.messages) throw new Error(`franz-go: ${messages} of ${load.messages} messages`)
-    return { messages, bytes, seconds }
-  })
+  const { stdout } = await runProgram(program, [
+    verb,
+    '--broker',
+    load.addresses[0]!,
+    '--topic',
+    load.topic,
+    '--records',
+    String(load.messages),
+    '--value-bytes',
+    String(load.valueBytes)
+  ], { withinMs })
+  const { messages, bytes, seconds } = JSON.parse(stdout) as { messages: number, bytes: number, seconds: number }
+  if (messages !== load.messages) throw new Error(`franz-go: ${messages} of ${load.messages} messages`)
+  return { messages, bytes, seconds }
 }
 
-export async function franzProduce (load: ClientLoad): Promise<Measurement> {
-  return await runFranz('produce', load)
-}
-export async function franzFetch (load: ClientLoad): Promise<Measurement> {
-  return await runFranz('consume', load)
-}
+export const franzProducer: Driver = async run => await runFranz('produce', run)
+export const franzConsumer: Driver = async run => await runFranz('consume', run)
+
+export const javaProduce = async (load: ClientLoad): Promise<Measurement> => await around(load, javaProducer)
+export const javaFetch = async (load: ClientLoad): Promise<Measurement> => await around(load, javaConsumer)
+export const franzProduce = async (load: ClientLoad): Promise<Measurement> => await around(load, franzProducer)
+export const franzFetch = async (load: ClientLoad): Promise<Measurement> => await around(load, franzConsumer)

@@ -105,7 +105,10 @@ t.test('a consumer behind delayed messages', async t => {
 
 t.test('compare', { skip: !existsSync('.git') && 'there are no commits to compare with' }, async t => {
   const { stdout } = await runProgram(process.execPath, [join('bench', 'compare.ts'), '--smoke'], { withinMs: 300_000 })
-  t.match(stdout, /^\| one-record (\| [^|]+){5}\|\n\| batches (\| [^|]+){5}\|$/m)
+  for (const row of ['one-record', 'batches', 'job-puts', 'small-tls', 'small-synced']) {
+    t.match(stdout, new RegExp(`^\\| ${row} \\| earlier \\| this \\| control \\|$`, 'm'))
+  }
+  t.equal(stdout.match(/^\| CPU ÷ earlier \| – (\| \d[^|]+){2}\|$/gm)?.length, 12, 'each row has both ratios')
   const sdk = await runProgram(process.execPath, [join('bench', 'compare-sdk.ts'), '--smoke', '--rows', 'send,run'], {
     withinMs: 300_000
   })

@@ -1,9 +1,9 @@
-/** Short turns of fetches, for `compare.ts`. Each returns the broker's CPU µs for one request. */
-import type { Subject } from '../subjects.ts'
+/** Short turns of fetches. */
 import { fetchRequest, produceRequest, recordBatch } from '../wire.ts'
-import { Client } from './client.ts'
-import { Fetcher, forRecords, walkBatches } from './fetch.ts'
-import { observe } from './observe.ts'
+import { Client } from '../loads/client.ts'
+import { Fetcher, forRecords, walkBatches } from '../loads/fetch.ts'
+import { observe } from '../loads/observe.ts'
+import type { Target, Turn } from './row.ts'
 
 const connections = 8
 
@@ -15,7 +15,7 @@ export interface FetchTurn {
 }
 
 /** Reads a topic of 1 KiB records from its start on each connection. The first turn writes it. */
-export async function fetchTurn ({ port, server }: Subject, turn: FetchTurn): Promise<number> {
+export async function fetchTurn ({ port, pids }: Target, turn: FetchTurn): Promise<Turn> {
   const { name, recordsPerBatch: count, batches, maxBytes } = turn
   const client = await Client.connect(port)
   await client.createTopic(name, 1)
@@ -34,9 +34,9 @@ export async function fetchTurn ({ port, server }: Subject, turn: FetchTurn): Pr
       })
     }
   }
-  const { ranSeconds } = await observe(server.pid, async () => {
+  const observed = await observe(pids[0]!, async () => {
     await Promise.all(fetchers.map(readAll))
   })
   for (const fetcher of fetchers) fetcher.close()
-  return ranSeconds / requests * 1e6
+  return { ...observed, count: requests }
 }

@@ -1,0 +1,90 @@
+/** Long turns of the Java client and franz-go, with messages of 1 KiB and the clients' default batching. */
+import { produceReplicated, ringMessagesOf } from '../cluster/produce.ts'
+import { settleDisk } from '../harness.ts'
+import { Client } from '../loads/client.ts'
+import { type ClientRun, type Driver, javaConsumer, javaProducer } from '../peers/clients.ts'
+import { untilIdle, watchUsage } from '../usage.ts'
+import type { Row, Target, Turn } from './row.ts'
+
+const partitions = 8
+const valueBytes = 1024
+/** Compilers count calls, not bytes, so small requests warm a server up much sooner. */
+const smallBatches = ['batch.size=2400', 'max.request.size=7000']
+const smallFetches = ['--fetch-size', '32768']
+let topics = 0
+
+/** Runs a client on a topic, which must then hold the run's messages. A run that names none gets a temporary topic. */
+async function turnOf (
+  { port, addresses, pids }: Target,
+  driver: Driver,
+  run: Pick<ClientRun, 'messages' | 'args'> & { readonly topic?: string }
+): Promise<Turn> {
+  const { topic = `bulk-${topics++}`, messages } = run
+  const client = await Client.connect(port)
+  await client.createTopic(topic, partitions)
+  const used = watchUsage(pids)
+  const { bytes, seconds } = await driver({ ...run, addresses, topic, valueBytes, isWarm: true })
+  const usage = used()
+  const held = (await client.offsets(topic, partitions, -1)).reduce((sum, offset) => sum + offset)
+  if (held !== messages) throw new Error(`${topic} holds ${held} messages, not ${messages}`)
+  if (run.topic === undefined) await client.deleteTopic(topic)
+  client.close()
+  await untilIdle(pids)
+  const details = {
+    'wake-ups per MB': usage.wakeUps / (bytes / 1e6),
+    'MB read from disk': usage.diskReadBytes / 1e6,
+    '% of CPU in JVM compilers': 100 * usage.compilingSeconds / usage.ranSeconds
+  }
+  return { ...usage, count: bytes / 1e6, seconds, details }
+}
+
+const warmed = new WeakSet<Target>()
+
+export function batchesRow (name: string, driver: Driver, messages: number): Row {
+  return {
+    name,
+    bytes: messages * valueBytes,
+    open: async target => {
+      if (!warmed.has(target)) await turnOf(target, javaProducer, { messages, args: smallBatches })
+      warmed.add(target)
+      return { turn: async () => await turnOf(target, driver, { messages }) }
+    }
+  }
+}
+
+const filled = new WeakSet<Target>()
+
+/** All of these rows read one topic, which the first of them writes. */
+export function fetchesRow (name: string, driver: Driver, messages: number): Row {
+  const run = { topic: 'fetched', messages }
+  return {
+    name,
+    open: async target => {
+      if (!filled.has(target)) {
+        await turnOf(target, javaProducer, run)
+        await turnOf(target, javaConsumer, { ...run, args: smallFetches })
+        settleDisk()
+      }
+      filled.add(target)
+      return { turn: async () => await turnOf(target, driver, run) }
+    }
+  }
+}
+
+export function replicasRow (name: string, messages: number): Row {
+  const settings = { partitions: 6, valueBytes, messages }
+  return {
+    name,
+    bytes: 3 * messages * valueBytes,
+    count: ringMessagesOf,
+    open: async target => {
+      await produceReplicated(target, { ...settings, args: smallBatches })
+      return {
+        turn: async () => {
+          const { bytes, seconds, ranSeconds, perRequest } = await produceReplicated(target, settings)
+          return { count: bytes / 1e6, seconds, ranSeconds, details: perRequest }
+        }
+      }
+    }
+  }
+}

@@ -1,0 +1,39 @@
+/**
+ * Kafka's tools in one long-lived JVM. A new JVM takes seconds to start and to compile the client, and meanwhile sends
+ * other requests than a client that has run for long.
+ */
+import { type ChildProcess, spawn } from 'node:child_process'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { adopt } from '../process-stats.ts'
+import { kafkaClasspath, kafkaTool } from './kafka.ts'
+
+const endMark = 'the tool has ended'
+let jvm: { readonly child: ChildProcess, readonly lines: AsyncIterator<string> } | undefined
+let errors = ''
+
+/** As `runKafkaTool`, for one call at a time. The JVM ends with this process. */
+export async function runWarmTool (
+  tool: keyof typeof kafkaTool,
+  args: readonly string[],
+  { withinMs }: { readonly withinMs: number }
+): Promise<{ readonly stdout: string }> {
+  if (jvm === undefined) {
+    const flags = ['-Xms512m', '-Xmx512m', '-XX:+UseG1GC', '-cp', await kafkaClasspath()]
+    const child = adopt(spawn('java', [...flags, join(import.meta.dirname, 'WarmTools.java'), endMark]))
+    child.stderr!.setEncoding('utf8').on('data', (text: string) => {
+      errors = (errors + text).slice(-2000)
+    })
+    jvm = { child, lines: createInterface(child.stdout!)[Symbol.asyncIterator]() }
+  }
+  const { child, lines } = jvm
+  const timer = setTimeout(() => child.kill('SIGKILL'), withinMs)
+  child.stdin!.write(`${[kafkaTool[tool], ...args].join('\t')}\n`)
+  let stdout = ''
+  let line = await lines.next()
+  for (; line.done !== true && line.value !== endMark; line = await lines.next()) stdout += `${line.value}\n`
+  clearTimeout(timer)
+  if (line.done !== true) return { stdout }
+  jvm = undefined
+  throw new Error(`${tool} failed, or did not end within ${withinMs} ms: ${errors}${stdout.slice(-1000)}`)
+}

@@ -1,0 +1,20 @@
+import t from 'tap'
+import { type Outcome, tableOf } from '../../bench/compare/table.ts'
+
+const outcome = (name: string, cpuSeconds: readonly number[]): Outcome => ({
+  name,
+  rounds: cpuSeconds.map(ranSeconds => ({ count: 1000, seconds: 2, ranSeconds })),
+  counts: []
+})
+
+t.test('a ratio pairs the figures of each round, and is not the ratio of the medians', async t => {
+  const lines = tableOf('work', true, [
+    outcome('earlier', [1, 2, 4, 8, 10]),
+    outcome('this', [0.5, 1.2, 4, 5.6, 8]),
+    outcome('kafka', [1, 2.4, 8, 11.2, 16])
+  ]).split('\n')
+  t.equal(lines[2], '| CPU s/GB | 4 | 4 | 8 |')
+  t.match(lines[3], '| CPU ÷ earlier | – | 0.700 (0.60–0.80; 0.50–1.00) |')
+  t.match(lines[4], '| 0.500 (0.50–0.50; 0.50–0.50) | – |')
+  t.equal(lines[5], '| MB/s | 500 | 500 | 500 |')
+})
