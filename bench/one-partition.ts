@@ -2,6 +2,7 @@
  * `npm run bench -- one-partition`: one busy partition on a broker of 2 threads and on one of 32. The threads that have
  * nothing to do must not slow the one that has, for instance by taking their share of its budgets.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { benchOptions, figure, type Result, Results, summary, wants } from './harness.ts'
 import { runLoad } from './raw-loader.ts'
 import { dataFolder, startRingmq } from './subjects.ts'
@@ -9,10 +10,14 @@ import { dataFolder, startRingmq } from './subjects.ts'
 const options = benchOptions()
 const threadCounts = options.smoke ? [1, 2] : [2, 32]
 const flushes = options.smoke ? ['os'] as const : ['os', 'always'] as const
-const size = (count: number): number => options.smoke ? 64 : count
+const requests = options.smoke ? 64 : 1_000_000
+/** The warm-up outlasts the moves that bring new connections and the partition together. */
+const length = { warmupRequests: requests, warmupSecondsMax: 3, requests, secondsMax: 1.5 }
+/** Each thread collects the garbage of its start after five idle seconds, which must not fall into a round. */
+const restMs = options.smoke ? 0 : 8000
 const works = {
-  records: { connections: 64, inFlight: 5, warmupRequests: size(100_000), requests: size(150_000) },
-  batches: { connections: 16, inFlight: 5, recordsPerBatch: 15, warmupRequests: size(10_000), requests: size(20_000) }
+  records: { ...length, connections: 64, inFlight: 5 },
+  batches: { ...length, connections: 16, inFlight: 5, recordsPerBatch: 15 }
 }
 
 const results = new Results('one-partition', options)
@@ -27,9 +32,9 @@ for (const flush of flushes) {
   await using stack = new AsyncDisposableStack()
   const brokers = []
   for (const threads of threadCounts) {
-    const flags = ['--log-segment-bytes', '256MiB', '--log-retention-bytes', '256MiB']
-    const broker = await startRingmq({ flush, threads, flags, dataDir: dataFolder(`one-partition-${threads}`) })
+    const broker = await startRingmq({ flush, threads, dataDir: dataFolder(`one-partition-${threads}`) })
     stack.defer(async () => await broker.stop('SIGKILL'))
+    await sleep(restMs)
     // A broker is frozen between its turns, so that its idle threads cost only itself.
     process.kill(broker.server.pid, 'SIGSTOP')
     brokers.push({ threads, port: broker.port, serverPid: broker.server.pid })
@@ -40,16 +45,7 @@ for (const flush of flushes) {
       for (const [index, { threads, port, serverPid }] of brokers.entries()) {
         process.kill(serverPid, 'SIGCONT')
         const run = async () =>
-          await runLoad({
-            load: 'produce',
-            partitions: 1,
-            valueBytes: 1024,
-            ...load,
-            port,
-            serverPid,
-            topic: 'busy',
-            keepTopic: true
-          })
+          await runLoad({ load: 'produce', valueBytes: 1024, ...load, port, serverPid, topic: `${work}-${round}` })
         lines[index]!.push(await results.measure('one-partition', { work, flush, threads }, run, round))
         process.kill(serverPid, 'SIGSTOP')
       }
