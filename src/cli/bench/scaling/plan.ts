@@ -52,10 +52,9 @@ export function planScaling (flags: ScalingFlags, cores: number): Plan {
   if (flags.svg !== undefined && (!isWritableFolder(dirname(flags.svg)) || isWritableFolder(resolve(flags.svg)))) {
     reject('--svg', flags.svg, 'a file in an existing folder that you can write to')
   }
-  const { bavail, bsize, type } = statfsSync(dir)
   const diskBytesMax = Math.min(
     parseSize(diskSpace) ?? reject('--disk-space', diskSpace, 'a size such as 4GiB'),
-    bavail * bsize / 2
+    usableBytes(dir)
   )
   const counts = flags.threads?.split(',').map(text => wholeNumber('--threads', text.trim(), 1, 1, brokerThreadsMax)) ??
     doublings(Math.min(cores, brokerThreadsMax))
@@ -79,10 +78,21 @@ export function planScaling (flags: ScalingFlags, cores: number): Plan {
     flush,
     threadAddresses,
     dir,
-    isDirInMemory: type === tmpfsType,
+    isDirInMemory: statfsSync(dir).type === tmpfsType,
     diskBytesMax,
     steps: steps.map(step => ({ ...step, messagesMax, isSynced: flush === 'always' }))
   }
+}
+
+/** Shortens a run if free space has shrunk since the plan was made. Kafka, for one, keeps deleted data for a minute. */
+export const fitToDisk = (step: Step, { dir, diskBytesMax }: Plan): Step => ({
+  ...step,
+  messagesMax: step.messagesMax! * Math.min(1, usableBytes(dir) / diskBytesMax)
+})
+
+function usableBytes (dir: string): number {
+  const { bavail, bsize } = statfsSync(dir)
+  return bavail * bsize / 2
 }
 
 const doublings = (last: number): number[] => [

@@ -125,6 +125,10 @@ export function notesOf ({ steps, cores, flush, isDirInMemory }: Plan, results: 
   const other = results.find(({ isCompared }) => isCompared)
   if (other === undefined) return notes
   notes.push(`${other.broker} got the same loads as RingMQ: ${brokerText(other)}.`)
+  if (other.brokerThreads === null) {
+    notes.push('A Kafka that has just started gets faster for minutes, so repeat the command until its figures settle.')
+    if (steps[0]!.load.batch === 1) notes.push('Single messages favour RingMQ. For bulk, try --size 1KiB --batch 16.')
+  }
   if (other.flush !== null && other.flush !== flush) notes.push('The brokers differ in durability; see --flush.')
   if (other.cores === null) {
     notes.push('Its CPU time is known only if it runs as your user, directly on this Linux machine.')

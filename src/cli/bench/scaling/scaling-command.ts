@@ -15,7 +15,7 @@ import { whole } from '../wording.ts'
 import { svgChart, textChart } from './chart.ts'
 import { limitOf, UsageWatch } from './limit.ts'
 import { withOwnBroker } from './own-broker.ts'
-import { type Plan, planScaling, type ScalingFlags, type Step } from './plan.ts'
+import { fitToDisk, type Plan, planScaling, type ScalingFlags, type Step } from './plan.ts'
 import { headingOf, jsonOf, legendOf, notesOf, panelsOf, type Result, tableOf } from './report.ts'
 
 /** A row of the table, with a result for each round so far. */
@@ -26,8 +26,8 @@ interface Row {
   readonly rounds: Result[]
 }
 
-/** A JVM compiles for much longer than V8, so the compared broker first gets this many warm-ups in one. */
-const comparedWarmUps = 10
+/** A JVM compiles for a long time, so the compared broker first gets unmeasured runs until its rate is steady. */
+const warming = { warmUpsPerRun: 5, runsMax: 8, steadyGain: 1.05 }
 const chartColumnsMax = 100
 
 export async function benchScaling (flags: ScalingFlags): Promise<void> {
@@ -66,18 +66,13 @@ const medianOf = (rounds: readonly Result[]): Result | undefined =>
 async function measureAll (rows: readonly Row[], plan: Plan): Promise<void> {
   const first = plan.steps[0]!
   const runs = Array.from({ length: first.rounds }, () => rows).flat()
-  if (first.compare !== undefined) {
-    const step = { ...first, warmUpMs: 0, durationMs: Math.max(1, comparedWarmUps * first.warmUpMs) }
-    runs.unshift({ step, other: first.compare, rounds: [] })
-  }
   const stop = new StopSignal()
   const progress = await showProgress('[{bar}] {percentage} %  {status}', runs.length, { status: 'starting' })
   try {
+    await warmCompared(plan, (_, rate) => progress?.update(0, { status: `warming up: ${whole(rate)}/s` }), stop.signal)
     for (const [index, row] of runs.entries()) {
       const { step, other } = row
-      const name = rows.includes(row)
-        ? other?.map(formatAddress).join() ?? plural(step.brokerThreads, 'thread')
-        : 'warming up'
+      const name = other?.map(formatAddress).join() ?? plural(step.brokerThreads, 'thread')
       const onProgress: OnProgress = (share, rate) =>
         progress?.update(index + share, { status: `${name}: ${whole(rate)}/s` })
       const run = async (...brokers: HostPort[]): Promise<Result> =>
@@ -96,6 +91,17 @@ async function measureAll (rows: readonly Row[], plan: Plan): Promise<void> {
   }
 }
 
+async function warmCompared (plan: Plan, onProgress: OnProgress, signal: AbortSignal): Promise<void> {
+  const first = plan.steps[0]!
+  if (first.compare === undefined || first.warmUpMs === 0) return
+  const step = { ...first, warmUpMs: 0, durationMs: warming.warmUpsPerRun * first.warmUpMs }
+  for (let run = 0, lastRate = 0; run < warming.runsMax; run++) {
+    const { measured } = await measure(targetOf(first.compare), fitToDisk(step, plan), onProgress, signal)
+    if (measured.messagesPerSecond < warming.steadyGain * lastRate) return
+    lastRate = measured.messagesPerSecond
+  }
+}
+
 async function measureRow (
   { step, other }: Row,
   brokers: readonly HostPort[],
@@ -105,12 +111,19 @@ async function measureRow (
 ): Promise<Result> {
   const isCompared = other !== undefined
   const observer = new UsageWatch(isCompared ? undefined : brokers[0])
-  const round = await measure(targetOf(brokers), { ...step, observer, keepsTopic: !isCompared }, onProgress, signal)
+  const round = await measure(
+    targetOf(brokers),
+    { ...fitToDisk(step, plan), observer, keepsTopic: !isCompared },
+    onProgress,
+    signal
+  )
   const { measured, measuredMs, flush } = round
   const { brokerThreads } = isCompared ? round : step
   const { threads: clientThreads, connections } = step.load
   const usage = observer.usage!
-  const otherCores = plan.cores - usage.idleCores - usage.clientCores - (measured.cores ?? NaN)
+  // The count of idle cores takes one core as busy in any case.
+  const busyCores = plan.cores - usage.idleCores
+  const otherCores = busyCores > 1 ? busyCores - usage.clientCores - (measured.cores ?? NaN) : NaN
   return {
     broker: isCompared ? brokers.map(formatAddress).join() : 'RingMQ',
     isCompared,
