@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import type { HostPort } from '../../../base/address.ts'
 import { systemClock } from '../../../base/clock.ts'
-import { watchIdleCores } from '../../../linux/idle-cores.ts'
+import { IdleCores } from '../../../linux/idle-cores.ts'
 import { busyShares } from '../broker-facts.ts'
 
 export type Limit = 'broker' | 'cores' | 'client' | 'disk' | 'uneven' | 'load' | 'unknown'
@@ -10,7 +10,7 @@ export type Limit = 'broker' | 'cores' | 'client' | 'disk' | 'uneven' | 'load' |
 /** Means over the measured time. */
 export interface Usage {
   readonly clientCores: number
-  /** Infinity if the system does not tell. */
+  /** On other systems than Linux, only the client counts as using cores. */
   readonly idleCores: number
   /** The cores that were idle while a thread waited for a disk. */
   readonly diskWaitCores: number
@@ -52,7 +52,7 @@ export class UsageWatch {
   /** It is set by {@link end}. */
   usage: Usage | undefined
   readonly #broker: HostPort | undefined
-  readonly #idleCores = watchIdleCores()
+  readonly #idleCores = new IdleCores()
   #before = readSeconds()
   #busySums: number[] = []
   #samples = 0
@@ -65,7 +65,7 @@ export class UsageWatch {
 
   start (): void {
     this.#before = readSeconds()
-    this.#idleCores()
+    this.#idleCores.measure()
     const broker = this.#broker
     if (broker !== undefined) this.#timer = setInterval(async () => this.#add(await busyShares(broker, {})), sampleMs)
   }
@@ -76,7 +76,7 @@ export class UsageWatch {
     const seconds = after.wall - before.wall
     this.usage = {
       clientCores: (after.client - before.client) / seconds,
-      idleCores: this.#idleCores(),
+      idleCores: this.#idleCores.measure(),
       diskWaitCores: (after.diskWait - before.diskWait) / seconds,
       busyShares: this.#busySums.map(sum => sum / this.#samples)
     }
