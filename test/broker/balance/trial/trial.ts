@@ -66,7 +66,9 @@ export async function runTrial ({ client, machine, steadyMs }: TrialOptions): Pr
     while (view.at < first.at + steadyMs) {
       await sleep(1000)
       view = await look(address)
-      assert.equal(view.moves, first.moves, `something has moved: ${JSON.stringify([first, view])}`)
+      // Without a free core, slow connections may still be on their way to the partitions.
+      const counted = machine === 'free' ? 'moves' : 'partitionMoves'
+      assert.equal(view[counted], first[counted], `something has moved: ${JSON.stringify([first, view])}`)
     }
     assert.equal(isSpread(view), machine === 'free', JSON.stringify(view))
     const rate = Math.round(1000 * (view.records - first.records) / (view.at - first.at))
@@ -99,6 +101,7 @@ async function look (address: string) {
     loads: byThread('event_loop_utilization_ratio'),
     shed: sum(byThread('partitions_shed_total')),
     moves: sum(values('(?:partition|connection)_moves_total')),
+    partitionMoves: sum(values('partition_moves_total')),
     records: sum(values('appended_records_total'))
   }
 }
