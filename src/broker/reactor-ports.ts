@@ -34,7 +34,7 @@ import type { openJobs } from './open-jobs.ts'
 import type { openMonitor } from './open-monitor.ts'
 import type { openPeers } from './open-peers.ts'
 import type { ClientTls } from './open-tls.ts'
-import { openPageCache } from './sendfile.ts'
+import { openBulkSockets, openPageCache } from './sendfile.ts'
 import type { ThreadContext } from '../runtime/program.ts'
 import { nodeScheduler } from '../runtime/scheduler.ts'
 import type { Audit } from '../security/audit.ts'
@@ -121,7 +121,11 @@ export function nodePorts (
     pageCache: openPageCache(config, row, log.logger),
     log,
     securityFiles,
-    sockets: { ...nodeSockets, batch: init.batchesSends === true ? openWriteBatch(row, log.logger) : undefined },
+    sockets: {
+      ...nodeSockets,
+      batch: init.batchesSends === true ? openWriteBatch(row, log.logger) : undefined,
+      bulk: openBulkSockets(config)
+    },
     transport,
     calls: new PeerCalls({ transport, scheduler: nodeScheduler, logger: log.logger }),
     listen: async options => await Listener.listen(options),

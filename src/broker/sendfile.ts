@@ -2,12 +2,17 @@
 import type { BrokerConfig } from '../base/config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../base/metrics/metrics.ts'
+import { BulkSockets } from '../linux/bulk-sockets.ts'
 import { ffiProblem } from '../linux/ffi.ts'
 import { PageCache } from '../linux/page-cache.ts'
 
 /** Returns why the broker copies all fetches; undefined if it uses `sendfile`. */
 export function sendfileProblem ({ io, dataDir }: BrokerConfig): string | undefined {
   return io === 'portable' ? 'io is portable' : dataDir === 'memory' ? 'the data is in memory' : ffiProblem()
+}
+
+export function openBulkSockets (config: BrokerConfig): BulkSockets | undefined {
+  return sendfileProblem(config) === undefined ? new BulkSockets() : undefined
 }
 
 export function openPageCache (config: BrokerConfig, row: MetricRow, logger: Logger): PageCache | undefined {

@@ -77,6 +77,13 @@ const plaintext: Channel = { isTls: false }
 /** Returns the channel of a handle that a listener accepted. */
 export const channelOf = (handle: unknown): Channel => handle instanceof PreparedHandle ? handle.channel : plaintext
 
+/** The port to the options of sockets that send ranges of files; see `linux/bulk-sockets.ts`. */
+export interface BulkOptions {
+  unpace(socket: { readonly descriptor: number }): void
+  widen(socket: { readonly descriptor: number }, bytes: number): void
+  narrow(socket: { readonly descriptor: number }): void
+}
+
 export interface ClientSockets {
   /**
    * Wraps a handle that a listener accepted in a socket, which starts reading at once.
@@ -86,6 +93,8 @@ export interface ClientSockets {
   open(handle: unknown, read: ReadInto, ended?: () => void): ClientSocket
   /** Absent if each write is a system call of its own. */
   readonly batch?: WriteBatch | undefined
+  /** Absent if fetches are always copied. */
+  readonly bulk?: BulkOptions | undefined
   /** Calls back after the event loop has served the sockets that are ready now. */
   afterTurn(callback: () => void): void
   /** Calls back after `delayMs`, unless the returned function is called. The timer does not keep the process alive. */

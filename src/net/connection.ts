@@ -4,6 +4,7 @@
  * not read its responses.
  */
 import type net from 'node:net'
+import { isLoopback } from '../base/address.ts'
 import { assert } from '../base/assert.ts'
 import {
   type Channel,
@@ -225,7 +226,7 @@ export class Connection implements CutterOwner {
     for (let i = 0; i < out.length; i++) bytes += out[i]!.length
     this.#bytesWritten += bytes
     this.#sendBatched()
-    if (this.#hasRanges) this.#writeWithRanges()
+    if (this.#hasRanges) this.#writeWithRanges(bytes)
     else if (!this.#addToBatch(out, bytes)) this.#writeBuffers(out, bytes)
     out.length = 0
     if (this.#socket.writableLength === 0) {
@@ -382,6 +383,7 @@ export class Connection implements CutterOwner {
   transfer (post: (unread: Uint8Array) => void): void {
     assert(this.isFlushed && !this.#consuming, 'a connection moves between requests')
     if (this.#ending || this.#tcp?.writable !== true) return
+    this.#sockets.bulk?.narrow(this)
     post(this.#cutter.copyUnread())
     this.#socket.destroy()
   }
@@ -510,8 +512,12 @@ export class Connection implements CutterOwner {
     }
   }
 
-  #writeWithRanges (): void {
+  #writeWithRanges (bytes: number): void {
+    const { bulk } = this.#sockets
+    bulk?.widen(this, bytes)
     if (isTcpSocket(this.#socket)) {
+      // The socket's own peer counts, whereas `remote` may be an address that a proxy has reported.
+      if (isLoopback(this.#socket.remoteAddress?.replace(/^::ffff:/, '') ?? '')) bulk?.unpace(this)
       this.#socket = new FileSocket(this.#socket, reason => this.destroy(reason))
     }
     const socket = this.#socket
@@ -545,6 +551,7 @@ export class Connection implements CutterOwner {
     this.#out.length = 0
     this.#releaseAll()
     this.#cutter.close()
+    this.#sockets.bulk?.narrow(this)
     this.#owner.handleClosed(this)
     this.onClosed?.()
   }

@@ -1,0 +1,104 @@
+/**
+ * Sets the options that make large responses cheaper to send. All of them are optional, so a call that fails leaves the
+ * socket as it is.
+ *
+ * The kernel grows a send buffer by itself up to the last value of `tcp_wmem`. A larger response fills the socket, and
+ * wakes the thread again for each further part. A few sockets therefore get a wide buffer, where `wmem_max` allows one.
+ */
+import { readFileSync } from 'node:fs'
+import { loadFfi } from './ffi.ts'
+
+/** This holds the largest fetch response. */
+const wideBytesMax = 8 * 1024 * 1024
+/** A client that does not read keeps its whole buffer in the kernel's memory, so a thread widens only this many. */
+export const wideSocketsMax = 4
+
+/** SOL_SOCKET with SO_SNDBUF and SO_BUF_LOCK, IPPROTO_TCP with TCP_CONGESTION, and SIOCOUTQ. */
+const [socketLevel, sendBuffer, bufferLock] = [1, 7, 72]
+const [tcpLevel, congestionControl] = [6, 13]
+const queuedBytesRequest = 0x5411n
+
+interface Socket {
+  /** -1 once the socket is closed. */
+  readonly descriptor: number
+}
+
+/** Returns a setting below `/proc/sys/net`, or '' if it is hidden, as some are in a container. */
+function readSetting (name: string): string {
+  try {
+    return readFileSync(`/proc/sys/net/${name}`, 'latin1').trim()
+  } catch {
+    return ''
+  }
+}
+
+export class BulkSockets {
+  readonly #usualBytes: number
+  readonly #wideBytes: number
+  readonly #isPaced: boolean
+  readonly #wide = new Set<Socket>()
+  /** Null if the C library cannot be called. */
+  #bound: Calls | null | undefined
+
+  constructor (setting = readSetting) {
+    this.#usualBytes = Number(setting('ipv4/tcp_wmem').split(/\s+/)[2] ?? Infinity)
+    // The kernel limits a requested size to `wmem_max`, and then doubles it.
+    this.#wideBytes = Math.min(2 * Number(setting('core/wmem_max')), wideBytesMax)
+    this.#isPaced = setting('ipv4/tcp_congestion_control').startsWith('bbr')
+  }
+
+  /**
+   * Replaces BBR on a loopback connection. BBR spaces the packets with a timer each, although no link can be congested
+   * there. Reno is part of every kernel, and needs no privilege.
+   */
+  unpace (socket: Socket): void {
+    if (this.#isPaced) this.#calls?.set(socket, tcpLevel, congestionControl, Buffer.from('reno'))
+  }
+
+  /** Gives the socket a wide buffer if `bytes` need one, and one is free or can be taken from an idle socket. */
+  widen (socket: Socket, bytes: number): void {
+    if (Math.min(bytes, this.#wideBytes) <= this.#usualBytes || this.#wide.has(socket)) return
+    if (this.#wide.size === wideSocketsMax) {
+      const idle = [...this.#wide].find(other => this.#calls?.queuedBytes(other) === 0)
+      if (idle === undefined) return
+      this.narrow(idle)
+    }
+    this.#wide.add(socket)
+    this.#calls?.set(socket, socketLevel, sendBuffer, Int32Array.of(this.#wideBytes / 2))
+  }
+
+  /** Takes a wide buffer back. From Linux 5.14 on, the kernel also resumes its own sizing. */
+  narrow (socket: Socket): void {
+    if (!this.#wide.delete(socket)) return
+    this.#calls?.set(socket, socketLevel, sendBuffer, Int32Array.of(this.#usualBytes / 2))
+    this.#calls?.set(socket, socketLevel, bufferLock, Int32Array.of(0))
+  }
+
+  get #calls (): Calls | null {
+    if (this.#bound !== undefined) return this.#bound
+    try {
+      this.#bound = bindCalls()
+    } catch {
+      this.#bound = null
+    }
+    return this.#bound
+  }
+}
+
+interface Calls {
+  set(socket: Socket, level: number, option: number, value: Int32Array | Uint8Array): void
+  /** Returns the number of bytes that the peer has not acknowledged; 0 for a closed socket. */
+  queuedBytes(socket: Socket): number
+}
+
+function bindCalls (): Calls {
+  const { setsockopt, ioctl } = loadFfi().dlopen(null, {
+    setsockopt: { return: 'i32', arguments: ['i32', 'i32', 'i32', 'buffer', 'u32'] },
+    ioctl: { return: 'i32', arguments: ['i32', 'u64', 'buffer'] }
+  }).functions
+  const count = new Int32Array(new ArrayBuffer(4))
+  return {
+    set: ({ descriptor }, level, option, value) => setsockopt(descriptor, level, option, value, value.byteLength),
+    queuedBytes: ({ descriptor }) => ioctl(descriptor, queuedBytesRequest, count) === 0 ? count[0]! : 0
+  }
+}
