@@ -30,7 +30,7 @@ for (const line of examples(/^bench (?!scaling)/)) {
 }
 
 t.test('a result states its workload, and the threads and durability of the broker', async t => {
-  const { address } = await openBroker(t, { threads: 2, logFlush: 'os' })
+  const { address } = await openBroker(t, { dataDir: await temporaryFolder(t), threads: 2, logFlush: 'os' })
   const { stdout } = await run(`bench produce --broker ${address} --duration 1s --size 123 --batch 7 --rate 700`)
   t.strictSame(stdout.split('\n', 5), [
     'workload  produce messages of 123 B, 7 per request, uncompressed, acks all',
