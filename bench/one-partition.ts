@@ -13,8 +13,8 @@ const flushes = options.smoke ? ['os'] as const : ['os', 'always'] as const
 const requests = options.smoke ? 64 : 1_000_000
 /** The warm-up outlasts the moves that bring new connections and the partition together. */
 const length = { warmupRequests: requests, warmupSecondsMax: 3, requests, secondsMax: 1.5 }
-/** Each thread collects the garbage of its start after five idle seconds, which must not fall into a round. */
-const restMs = options.smoke ? 0 : 8000
+/** Each thread collects the garbage of its start in its first idle seconds, which must not fall into a round. */
+const restMs = options.smoke ? 0 : 20_000
 const works = {
   records: { ...length, connections: 64, inFlight: 5 },
   batches: { ...length, connections: 16, inFlight: 5, recordsPerBatch: 15 }

@@ -15,7 +15,7 @@ export interface RingMeshOptions {
 /** What a thread has for large batches and backlogs: in its outgoing rings, or else in its spill area. */
 const backlogBytes = 16 << 20
 /** The size of a thread's outgoing rings together, if it has a spill area. */
-const smallRingsBytes = 2 << 20
+const smallRingsBytes = 1 << 20
 const smallRingBytesMin = 16 << 10
 
 /** Returns sizes at which batches of 2 MiB cross in one copy, and memory grows in proportion to the threads. */

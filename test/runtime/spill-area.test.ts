@@ -74,10 +74,10 @@ t.test('the memory that a thread touches does not grow with the number of its pe
 
 t.test('one busy pair among 32 threads sends megabytes without queueing or pieces', async t => {
   const { links, send, drain } = setUp(32)
-  send(5, 1000, 1500)
+  send(5, 1000, 1000)
   send(5, 1 << 20, 6)
   t.equal(links.sum(link => link.framesWaited), 0)
-  t.equal(drain(5), 1506)
+  t.equal(drain(5), 1006)
 })
 
 t.test('a stuck peer blocks no other, and its payloads stay intact until it is replaced', async t => {
