@@ -73,19 +73,47 @@ export class MessageWriter {
     return message.delay === undefined ? this.#send(message, isPart) : this.#options.sendDelayed(message, isPart)
   }
 
-  async #send (message: RawSend, isPart: boolean): Promise<SentMessage> {
+  /** This is not an async function, because suspending one for each message costs more than two callbacks. */
+  #send (message: RawSend, isPart: boolean): Promise<SentMessage> {
     const bytes = sizeOf(message)
-    this.#admission.enter(bytes, isPart)
     try {
-      const { queued, sent } = this.#placeAtOnce(message) ?? (await this.#placeLater([message]))[0]!
-      const response = await queued.response
-      sent.offset = typeof response === 'number'
-        ? offsetFrom(response, sent.offset)
-        : await offsetIn(response, sent.offset)
-      return sent
-    } finally {
-      this.#admission.leave(bytes)
+      this.#admission.enter(bytes, isPart)
+    } catch (error) {
+      return Promise.reject(error)
     }
+    try {
+      const placed = this.#placeAtOnce(message)
+      return placed === undefined
+        ? this.#sendLater(message, bytes)
+        : this.#whenStored(placed.queued.response, placed.sent, bytes)
+    } catch (error) {
+      this.#admission.leave(bytes)
+      return Promise.reject(error)
+    }
+  }
+
+  #sendLater (message: RawSend, bytes: number): Promise<SentMessage> {
+    return this.#placeLater([message]).then(
+      ([placed]) => this.#whenStored(placed!.queued.response, placed!.sent, bytes),
+      error => this.#fail(error, bytes)
+    )
+  }
+
+  /** Completes a message's result, and gives back the bytes with which it was admitted. */
+  #whenStored (stored: Promise<BatchResponse>, sent: Placed['sent'], bytes: number): Promise<SentMessage> {
+    return stored.then(response => {
+      if (typeof response !== 'number') {
+        return this.#whenStored(offsetIn(response, sent.offset), { ...sent, offset: 0 }, bytes)
+      }
+      sent.offset = offsetFrom(response, sent.offset)
+      this.#admission.leave(bytes)
+      return sent
+    }, error => this.#fail(error, bytes))
+  }
+
+  #fail (error: unknown, bytes: number): never {
+    this.#admission.leave(bytes)
+    throw error
   }
 
   /** Like {@link send}, for several messages. @throws SendBatchError  if some of them may not be stored */
