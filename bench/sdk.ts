@@ -86,7 +86,7 @@ async function keyed (port: number, flush: string): Promise<void> {
   await using client = new RingMQ({ brokers: `127.0.0.1:${port}` })
   await client.admin().createTopic({ name: 'keyed', partitions: keyedPartitions })
   await compare(
-    { port, work: 'keyed', topic: 'keyed', messages: sized(200_000), valueBytes: 100, batch: 100, callers: 1 },
+    { port, work: 'keyed', topic: 'keyed', messages: sized(150_000), valueBytes: 100, batch: 100, callers: 1 },
     { partitions: keyedPartitions, flush }
   )
 }

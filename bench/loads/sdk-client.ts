@@ -1,6 +1,6 @@
 /**
  * One client library at work, in a process of its own: `node bench/loads/sdk-client.ts
- * '{"client":"ringmq","work":"produce",…}'`. It does the work twice, first a part of it to warm up, and prints what the
+ * '{"client":"ringmq","work":"produce",…}'`. It does the work twice, first to warm up, and prints what the
  * second time cost this process, all its threads.
  */
 import { Consumer, MessagesStreamModes, Producer } from '@platformatic/kafka'
@@ -133,7 +133,8 @@ async function run (load: SdkLoad): Promise<SdkCost> {
     load.work !== 'consume'
       ? await produce(client, load, load.messages * share)
       : await consume(client, share === 1 ? load.topic : `${load.topic}-warm`, load.messages * share)
-  await work(0.2)
+  // Code that runs once for each request needs many calls before V8 has compiled it.
+  await work(load.work === 'keyed' ? 1 : 0.2)
   const before = process.cpuUsage()
   const started = performance.now()
   const bytes = await work(1)
