@@ -45,7 +45,8 @@ export class ProducerSession {
   async #lookUp (topic: string): Promise<ProducerIdentity> {
     try {
       const identity = await this.router.cluster.producerIdentity(topic)
-      return this.#identity ??= identity
+      this.#identity ??= identity
+      return this.#identity
     } finally {
       this.#lookups.delete(topic)
     }

@@ -112,7 +112,8 @@ export class SharedRequests<Result extends { readonly index: number }> {
 
   #schedule (): Array<() => void> {
     if (this.#steps === undefined) setImmediate(this.#endTurn)
-    return this.#steps ??= []
+    this.#steps ??= []
+    return this.#steps
   }
 
   readonly #endTurn = (): void => {
