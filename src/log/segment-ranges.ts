@@ -100,10 +100,12 @@ export class SegmentRanges {
     let start = position
     let at = position
     let countMax = Infinity
+    let peekedAt = position
     for (let count = 0; count < countMax && end - at >= batchHeaderBytes && last.nextOffset < plan.endOffset; count++) {
       if (count > smallBatchesMax + (at - position) / averageBatchBytesMin) return undefined
       const header = this.parts.cache.peek(fd, at, batchHeaderBytes)
       if (header === undefined || magicOf(header, 0) !== batchMagic) return undefined
+      peekedAt = at
       const size = batchBytesOf(header, 0)
       if (size < batchHeaderBytes || at + size > end) return undefined
       const nextOffset = nextOffsetOf(header, 0)
@@ -127,7 +129,9 @@ export class SegmentRanges {
     }
     // If the batch at the landmark was not accepted, nothing shows that a batch ends there.
     if (countMax < Infinity && last.position < landmark) return undefined
-    if (at - start < rangeBytesMin || this.parts.cache.peek(fd, at - 1, 1) === undefined) return undefined
+    if (at - start < rangeBytesMin) return undefined
+    // The header that follows the range shows as well as its last byte that the file has all of it.
+    if (peekedAt < at && this.parts.cache.peek(fd, at - 1, 1) === undefined) return undefined
     this.#lent.set(open, lent + 1)
     return new SegmentRange(this, open, start, at - start, last)
   }
@@ -230,10 +234,15 @@ export class SegmentRange {
     assert(!this.#isReleased, 'a released range is not read')
     const { cache } = this.#ranges.parts
     const fd = this.#open.file.fd!
-    for (let sample = at + bytes - 1; sample >= at; sample -= sampleBytes) {
-      if (cache.peek(fd, this.position + sample, 1) === undefined) return false
+    const start = this.position + at
+    const end = start + bytes
+    const headerAt = this.#last.position
+    // The last header must be read anyway, so it serves as the last sample if it lies near the end.
+    const isSample = headerAt >= Math.max(start, end - pieceBytesMax) && headerAt < end
+    for (let sample = isSample ? headerAt - sampleBytes : end - 1; sample >= start; sample -= sampleBytes) {
+      if (cache.peek(fd, sample, 1) === undefined) return false
     }
-    const header = cache.peek(fd, this.#last.position, batchHeaderBytes)
+    const header = cache.peek(fd, headerAt, batchHeaderBytes)
     return header !== undefined && this.#isLast(header)
   }
 
