@@ -54,7 +54,9 @@ export async function reportLoss (
   let bytes = tailBytes
   for (const base of later) bytes += (await disk.stat(segmentPath(directory, base, 'log')))!.size
   const endPath = segmentPath(directory, end.segmentBase, 'log')
-  const isCut = later.length > 0 || (bytes > 0 && !await isPadding(disk, endPath, end.segmentSize, tailBytes))
+  // After a failed sync, zeros are likely to be what the disk held before the failed write.
+  const isPadded = isRelaxed && markedEnd === undefined && await isPadding(disk, endPath, end.segmentSize, tailBytes)
+  const isCut = later.length > 0 || (bytes > 0 && !isPadded)
   // A log that has recorded the end of its acknowledged batches needs no estimate.
   const isEstimated = isRelaxed && (markedEnd ?? 0) === 0
   if (isEstimated) ends.push(...names.flatMap(name => offsetOfName(name, 'snapshot') ?? []))
@@ -68,7 +70,7 @@ export async function reportLoss (
   const endOffset = Math.max(...ends, later.at(-1) ?? 0) as Offset
   const loss = endOffset > end.offset ? { fromOffset: end.offset, endOffset, bytes, segments: later.length } : undefined
   // After a power loss, even padding may stand where batches were.
-  const isUnsure = isCut || markedEnd === 0 || (bytes > 0 && checkpoint?.sameBoot === false)
+  const isUnsure = isCut || markedEnd === 0 || (isPadded && checkpoint?.sameBoot === false)
   if (loss !== undefined || (isEstimated && isUnsure)) await onLoss?.(loss)
   return loss
 }

@@ -4,7 +4,7 @@
  * Linux sizes the page cache's folios by the write that first touches them, and much of its work is per folio. Appends
  * of a few KiB thus pay for each page, whereas a padded write gets one folio for the whole unit.
  */
-import { readAt } from '../disk/checked-file.ts'
+import { readAt, syncFile } from '../disk/checked-file.ts'
 import type { Disk } from '../disk/disk.ts'
 
 const unitBytes = 64 * 1024
@@ -25,13 +25,18 @@ export class Padding {
   }
 }
 
-/** Whether exactly the padding follows the batches of a file, which end at `size`. */
+/**
+ * Whether exactly the padding follows the batches of a file, which end at `size`.
+ * @throws if a sync fails, as it does when the kernel could not write batches that had replaced these zeros
+ */
 export async function isPadding (disk: Disk, path: string, size: number, tailBytes: number): Promise<boolean> {
   if (tailBytes === 0 || size <= unitBytes || size + tailBytes !== roundedUp(size)) return false
-  const file = await disk.open(path, 'read')
+  const file = await disk.open(path, 'write')
   try {
     const tail = new Uint8Array(tailBytes)
-    return await readAt(file, tail, size) === tailBytes && tail.every(byte => byte === 0)
+    if (await readAt(file, tail, size) < tailBytes || tail.some(byte => byte !== 0)) return false
+    await syncFile(file)
+    return true
   } finally {
     await file.close()
   }

@@ -90,7 +90,7 @@ t.test('padding does not hide a failed writeback of the batches that replaced it
   machine.disk.failWriteback()
   machine.disk.dropFailedPages()
   await machine.open().catch(async () => await machine.open())
-  t.same([machine.host.log.logEndOffset, machine.losses.length], [15, 1])
+  t.same([machine.host.log.logEndOffset, machine.losses.map(loss => loss?.fromOffset)], [15, [15]])
 })
 
 t.test('half a write within the padding is no padding', async t => {
