@@ -10,6 +10,8 @@ import type { Disk } from '../disk/disk.ts'
 const unitBytes = 64 * 1024
 /** A slower log saves little, and the kernel would often write its zeros to the disk before batches replace them. */
 const unitMsMax = 100
+/** A longer write gets large folios by itself. */
+const writeBytesMax = 4 * unitBytes
 
 const roundedUp = (size: number): number => Math.ceil(size / unitBytes) * unitBytes
 
@@ -21,7 +23,7 @@ export class Padding {
     if (end <= roundedUp(start)) return 0
     const isBusy = start > unitBytes && nowMs - this.#unitBeganMs <= unitMsMax
     this.#unitBeganMs = nowMs
-    return isBusy ? roundedUp(end) - end : 0
+    return isBusy && end - start <= writeBytesMax ? roundedUp(end) - end : 0
   }
 }
 

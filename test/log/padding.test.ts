@@ -60,6 +60,13 @@ t.test('only a busy log is padded', async t => {
   t.equal(await (await with15Batches(50)).fileBytes(), 15 * batch.length)
 })
 
+t.test('a long write is not padded', async t => {
+  const machine = await with15Batches()
+  for (let i = 0; i < 30; i++) machine.host.append(batch)
+  await machine.host.flush()
+  t.equal(await machine.fileBytes(), 45 * batch.length)
+})
+
 t.test('a roll and a stop remove the padding', async t => {
   const [rolled, stopped] = [await with15Batches(), await with15Batches()]
   rolled.host.log.endSegment(rolled.host)
