@@ -51,6 +51,8 @@ export class Membership {
   readonly #raft: Member
   readonly #leader: Leadership
   #target: Target | undefined
+  /** The configuration that was found to be the target. Each commit would otherwise compare the two again. */
+  #reached: Configuration | undefined
 
   constructor (raft: Member, leader: Leadership) {
     this.#raft = raft
@@ -65,6 +67,7 @@ export class Membership {
 
   setTarget (target: Target): void {
     this.#target = target
+    this.#reached = undefined
     if (this.settled) return
     this.#raft.wake()
     this.converge()
@@ -75,9 +78,11 @@ export class Membership {
     const raft = this.#raft
     const { configurations, log, port, self } = raft
     const present = configurations.current
+    if (present === this.#reached) return
     if (!configurations.isCommitted(raft.highWatermark) || !log.writable || this.#leader.transferee !== noMember) return
     if (!isJoint(present) && !present.voters.includes(self)) return this.#leader.stepAside()
     const next = this.#next(present)
+    if (next === undefined) this.#reached = present
     if (next === undefined || !this.#isReady(present, next)) return
     if (this.#leader.hasCommitted) {
       configurations.append(port.appendConfiguration(next), next)

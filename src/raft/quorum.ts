@@ -9,9 +9,14 @@ import { type Configuration, isJoint } from './configuration.ts'
  */
 export function quorumEnd (ends: readonly Offset[]): Offset {
   assert(ends.length > 0, 'a quorum needs at least one voter')
-  if (ends.length === 1) return ends[0]!
-  const descending = ends.toSorted((a, b) => b - a)
-  return descending[descending.length >> 1]!
+  let highest = 0 as Offset
+  // Counting is quicker than sorting so few numbers.
+  for (const end of ends) {
+    let reached = 0
+    for (const other of ends) if (other >= end) reached++
+    if (reached > ends.length >> 1 && end > highest) highest = end
+  }
+  return highest
 }
 
 /**
@@ -28,7 +33,6 @@ export function quorumEnd (ends: readonly Offset[]): Offset {
  * @returns           an exclusive offset, never below `current` (a new voter may hold less)
  * @throws AssertionError  if there are no voters, which is a bug in the caller
  *
- * Cost: a sort of at most 7 numbers per acknowledgement from a follower; none for a single voter.
  * Source: Ongaro and Ousterhout 2014, section 5.4.2 and figure 8; Ongaro 2014, section 4.3.
  *
  * @example

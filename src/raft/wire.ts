@@ -22,6 +22,7 @@
  * Bytes from another machine are untrusted, so the decoder returns only messages that are complete and in range.
  */
 import { assert } from '../base/assert.ts'
+import { copyBytes } from '../base/copy-bytes.ts'
 import type { RaftGroupKey, MemberId, Offset, Term } from '../base/domain/ids.ts'
 import type { AppendEntries, Edition, RaftMessage } from './messages.ts'
 
@@ -153,7 +154,7 @@ function writeEntries (message: AppendEntries, bytes: Uint8Array, view: DataView
   for (let i = 0; i < batches.length; i++) {
     const batch = batches[i]!
     view.setUint32(sizesAt + 4 * i, batch.length, true)
-    bytes.set(batch, end)
+    copyBytes(batch, bytes, end)
     end += batch.length
   }
   return end

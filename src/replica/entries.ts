@@ -88,6 +88,7 @@ export function trimmedTo (batches: Uint8Array, offset: Offset): Uint8Array {
 export function joined (pieces: readonly Uint8Array[]): Uint8Array {
   const first = pieces[0]
   if (first === undefined) return new Uint8Array(0)
+  if (pieces.length === 1) return first
   let end = first.byteOffset
   for (const piece of pieces) {
     if (piece.buffer !== first.buffer || piece.byteOffset !== end) return Buffer.concat(pieces)

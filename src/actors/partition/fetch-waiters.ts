@@ -6,7 +6,7 @@ const none: readonly Fetch[] = []
 export class FetchWaiters {
   #waiters: Fetch[] = []
   readonly #max: number
-  /** The `visibleEnd` of the last call of {@link take}. No waiting fetch can be served until that offset rises. */
+  /** No waiting fetch can be served until the visible end rises above this offset. */
   #takenTo = -1
 
   /** @param max  the maximum number of waiting fetches; further ones get an immediate reply */
@@ -22,6 +22,7 @@ export class FetchWaiters {
   add (fetch: Fetch): boolean {
     if (this.#waiters.length >= this.#max) return false
     this.#waiters.push(fetch)
+    this.#takenTo = Math.min(this.#takenTo, fetch.beyond)
     return true
   }
 

@@ -56,6 +56,7 @@ export class Fetches {
 
   /** Wakes waiting fetches after the high watermark or the durable end offset may have moved. */
   advanced (out: Outbox): void {
+    if (this.#watching.count + this.#watchingStable.count === 0) return
     for (const fetch of this.#watching.take(this.#reads.visibleEnd)) this.#reads.respondToFetch(fetch, out)
     for (const fetch of this.#watchingStable.take(this.#reads.visibleLastStableOffset)) {
       this.#reads.respondToFetch(fetch, out)
