@@ -4,6 +4,7 @@ import { groupsTopic, transactionsTopic } from '../../src/base/domain/internal-t
 import { featureRange } from '../../src/base/versions.ts'
 import { keptRuns } from '../../src/log/hidden-runs.ts'
 import { livenessPace } from '../../src/net/peers/liveness.ts'
+import { gatheringPace } from '../../src/replica/gathering.ts'
 import { trimmingLimits } from '../../src/replica/log-trimming.ts'
 import { paceCompaction } from './compaction-pace.ts'
 import { pacePending } from './pending-pace.ts'
@@ -26,6 +27,7 @@ export function pace (world: World, brokers: readonly SimBroker[], shape: Shape)
     adjust(trimmingLimits, { snapshotBytesMin: shape.snapshotBytesMin }),
     adjust(retentionPace, { checkMs: shape.isBrief === true ? 500 : retentionCheckMs, firstRetryPeriodMs: 0 }),
     adjust(keptRuns, { newest: runs, longest: runs }),
+    adjust(gatheringPace, world.random('gathering-pace').next() < 0.5 ? { bytesPerMsMin: 0, bytesMax: 1024 } : {}),
     pacePending(world, shape),
     paceTransactions(shape.transactions),
     paceCompaction(world, brokers, shape.compaction)
