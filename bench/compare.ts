@@ -10,6 +10,7 @@
  *   divided among `--starts` sets of processes: five, or one for bulk work, which takes long to warm up. The server
  *   `control` is the earlier commit again, and shows the noise that remains.
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Group, Row, Target, Turn, Work } from './compare/row.ts'
 import { allGroups } from './compare/rows.ts'
 import { costOf, type Outcome, tableOf } from './compare/table.ts'
@@ -33,6 +34,8 @@ const others: readonly Contestant[] = [
 /** Kafka gets more turns of warm-up until its compilers take less than this share of its CPU. */
 const compilingShareMax = 0.05
 const extraTurnsMax = 20
+/** RingMQ collects the garbage of its start at its first rest, which would discard code that the warm-up compiled. */
+const firstRestMs = 7000
 
 function contestantsOf ({ kind, isBulk }: Group): Contestant[] {
   const named = options.servers.length > 0 ? options.servers : ['this', isBulk ? 'kafka' : 'control']
@@ -91,6 +94,7 @@ async function runGroup (group: Group): Promise<void> {
     const starting = contestants.map(async contestant => await startTarget(contestant, group, threads))
     try {
       const targets = await Promise.all(starting)
+      if (group.isBulk && !options.smoke) await sleep(firstRestMs)
       for (const [index, row] of group.rows.entries()) {
         await runRow(group, row, targets, outcomes[index]!, Math.round(options.rounds * start / starts))
         if (start === starts) console.log(`\n${tableOf(row.name, group.isBulk, outcomes[index]!)}`)
