@@ -130,6 +130,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/base/package-version.ts',
     'src/disk/descriptors.ts',
     'src/runtime/thread-times.ts',
+    'src/linux/batch-policy.ts',
     'src/linux/bulk-sockets.ts',
     'src/linux/idle-cores.ts',
     'src/linux/socket-copy.ts',

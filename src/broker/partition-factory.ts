@@ -30,6 +30,7 @@ import type { RandomSource } from '../base/prng.ts'
 import type { ZoneTable } from '../base/timing/zones.ts'
 import type { Replica } from '../replica/replica.ts'
 import type { LostLeaders } from './log-lines/lost-leaders.ts'
+import type { BulkWatch } from './bulk-watch.ts'
 import type { Balancer } from './balance/balancer.ts'
 import { moverOf } from './balance/partition-moves.ts'
 import type { ActorId, RaftGroupKey } from '../base/domain/ids.ts'
@@ -69,6 +70,7 @@ export interface PartitionFactoryOptions extends RetentionReportOptions {
   readonly replicas: ReplicaFactory
   readonly reader: SegmentReader
   readonly scans: Scans
+  readonly bulk: BulkWatch
   readonly balancer: Balancer
   readonly topics: TopicMetrics
   readonly leaders: LostLeaders
@@ -445,10 +447,12 @@ export class PartitionFactory {
         row.add(metrics.appendedBytes, bytes)
         counts.add(topicMetrics.appendedRecords, records)
         counts.add(topicMetrics.appendedBytes, bytes)
+        this.#options.bulk.stored(batches, bytes)
       },
       replicated: (records, bytes) => {
         row.add(metrics.replicatedRecords, records)
         row.add(metrics.replicatedBytes, bytes)
+        this.#options.bulk.stored(1, bytes)
       },
       leading: leads => {
         row.add(metrics.leaderPartitions, leads ? 1 : -1)

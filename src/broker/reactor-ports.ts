@@ -15,6 +15,7 @@ import { Descriptors } from '../disk/descriptors.ts'
 import { diskQuotas, RealDisk, type Disk } from '../disk/disk.ts'
 import { MemoryDisk } from '../disk/memory-disk.ts'
 import { reportingDisk } from '../disk/reporting-disk.ts'
+import { openBatchPolicy } from '../linux/batch-policy.ts'
 import { IdleCores } from '../linux/idle-cores.ts'
 import { trimMemory } from '../linux/trim-memory.ts'
 import type { CachedFiles } from '../log/segment-ranges.ts'
@@ -83,6 +84,8 @@ export interface ReactorPorts {
   sleep(delayMs: number): Promise<void>
   /** Returns freed memory to the system. Absent on the portable path. */
   readonly trimMemory?: (() => void) | undefined
+  /** Absent on the portable path. */
+  readonly openBatchPolicy?: typeof openBatchPolicy | undefined
   /** Returns the fraction of the time since the last call in which this thread was busy. */
   utilization(): number
   /** Returns the mean number of further cores that the process could have used since the last call. */
@@ -159,6 +162,7 @@ export function nodePorts (
     },
     sleep: async delayMs => await new Promise(resolve => setTimeout(resolve, delayMs)),
     trimMemory: config.io === 'portable' ? undefined : trimMemory,
+    openBatchPolicy: config.io === 'portable' ? undefined : openBatchPolicy,
     idleCores: () => idleCores.measure(),
     utilization: () => {
       const { utilization } = performance.eventLoopUtilization(last)

@@ -53,6 +53,7 @@ import { SharedBuckets } from '../runtime/shared-buckets.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import type { MainRequest } from './main-request.ts'
 import { ReplicaFactory } from './replica-factory.ts'
+import { BulkWatch } from './bulk-watch.ts'
 import { CleanerQueue } from './cleaner-queue.ts'
 import { SharedSlots } from '../runtime/shared-slots.ts'
 import { Scans } from './scans.ts'
@@ -126,6 +127,7 @@ class Reactor {
   readonly #replicas: ReplicaFactory
   readonly #load: ThreadLoad
   readonly #balancer: Balancer
+  readonly #bulk: BulkWatch
   readonly #partitions: PartitionFactory
   /** Returns the sum of a metric over all threads. */
   readonly #total: (metric: Metric, index?: number) => number
@@ -235,8 +237,10 @@ class Reactor {
     })
     this.#load = new ThreadLoad(ports.idleCores)
     this.#balancer = openBalancer(context, clock, this.#logger)
+    this.#bulk = new BulkWatch(ports.openBatchPolicy)
     this.#partitions = new PartitionFactory({
       balancer: this.#balancer,
+      bulk: this.#bulk,
       context,
       clock,
       random: ports.random,
@@ -271,6 +275,7 @@ class Reactor {
       if (seconds % closeUnusedEveryS === 0) this.#reader.closeUnused()
       this.#metrics.set(metrics.openFiles, this.#reader.openFiles)
       this.#journals?.tick()
+      this.#bulk.tick()
       this.#partitions.measure()
       this.#partitions.date.at(clock.monotonicMs())
       this.#metrics.set(metrics.wheelEntries, this.#wheel?.entries ?? 0)
