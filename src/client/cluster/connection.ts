@@ -76,8 +76,8 @@ interface Waiting {
 
 export class Connection {
   readonly address: HostPort
+  readonly clientId: string
   readonly #node: number | undefined
-  readonly #clientId: string
   readonly #silenceMs: number
   readonly #timeoutMs: number
   readonly #security: ClientSecurity | undefined
@@ -113,7 +113,7 @@ export class Connection {
   constructor (address: HostPort, { silenceMs, timeoutMs = Infinity, node, clientId, security }: ConnectionOptions) {
     this.address = address
     this.#node = node
-    this.#clientId = clientId ?? defaultClientId
+    this.clientId = clientId ?? defaultClientId
     this.#silenceMs = silenceMs === 0 ? Infinity : silenceMs
     this.#timeoutMs = timeoutMs
     this.#opened.promise.catch(() => {}) // callers of opened() get the error
@@ -150,7 +150,7 @@ export class Connection {
 
   /** Opens another connection to the same broker, with the same security. */
   redial (limits: TimeLimits): Connection {
-    const options = { ...limits, node: this.#node, clientId: this.#clientId, security: this.#security }
+    const options = { ...limits, node: this.#node, clientId: this.clientId, security: this.#security }
     return new Connection(this.address, options)
   }
 
@@ -329,7 +329,7 @@ export class Connection {
   ): number {
     const correlationId = this.#correlationId = (this.#correlationId + 1) & 0x7fffffff
     try {
-      writeRequest(this.#writer, api, version, { correlationId, clientId: this.#clientId }, request)
+      writeRequest(this.#writer, api, version, { correlationId, clientId: this.clientId }, request)
     } catch (error) {
       this.#writer = new Writer() // the old writer holds a partial request
       throw error

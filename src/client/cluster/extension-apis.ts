@@ -9,7 +9,7 @@ import { slotsLevel } from '../../base/domain/message-slots.ts'
 import { pendingLevel } from '../../base/domain/pending-level.ts'
 import { levelFeature, schedulesLevel } from '../../base/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
-import { apiVersions } from '../../protocol/apis/api-versions.ts'
+import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import type { Connection } from './connection.ts'
 import { ConnectionError } from '../errors/connection-error.ts'
@@ -51,10 +51,7 @@ export async function requestExtension<A extends AnyApi> (
 async function mayKnow (closed: Connection, { level }: OwnFeature): Promise<boolean> {
   const connection = closed.redial({ silenceMs: versionsMsMax })
   try {
-    const { supportedFeatures } = await connection.request(apiVersions, 3, {
-      clientSoftwareName: 'ringmq',
-      clientSoftwareVersion: '1'
-    })
+    const { supportedFeatures } = await connection.request(apiVersions, 3, ownSoftware)
     return supportedFeatures.some(({ name, maxVersion }) => name === levelFeature && maxVersion >= level)
   } catch {
     return true

@@ -1,45 +1,59 @@
 /**
- * Learns how large a request with several batches may be. A broker tells its limit only to clients with a right on the
- * cluster, and closes the connection at a larger request. So the client suspects a size if a connection has ended
- * without a response to any request that large.
+ * Knows how large a request may be. A broker closes the connection at a larger one, which also loses the requests
+ * behind it, so the client never tries a size out.
+ *
+ * | event | what happens |
+ * |---|---|
+ * | brokers differ, or one restarts with another limit | each connection asks for itself |
+ * | the response is still on its way, or names no limit | the lowest limit that a broker can have applies |
+ * | the question fails | the next large request asks again |
  */
-import { systemClock } from '../../base/clock.ts'
+import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import type { Connection } from './connection.ts'
 
-/** Larger requests are not faster. */
-const defaultBytesMax = 1_000_000
-/** A lowered limit expires, because the connection may have ended for another reason. */
-const loweredMs = 600_000
+/** The lowest valid `max_request_bytes`. */
+const lowestLimit = 1024
+/** The size of a request header without its client id. */
+const headerBytes = 11
+
+interface Limit {
+  bytes: number
+  asked: Promise<void> | undefined
+  readonly headerBytes: number
+}
 
 export class RequestSizes {
-  /** For each connection, the largest request that was sent and the largest that got a response. */
-  readonly #largest = new Map<Connection, { sent: number, confirmed: number }>()
-  #loweredBytes = defaultBytesMax
-  #loweredUntilMs = 0
+  readonly #limits = new WeakMap<Connection, Limit>()
 
-  /** Returns the limit for the next request on a connection. The brokers of a cluster are assumed to have the same. */
-  bytesMax (connection: Connection): number {
-    if (!this.#largest.has(connection)) this.#learnFromClosed()
-    return systemClock.monotonicMs() < this.#loweredUntilMs ? this.#loweredBytes : defaultBytesMax
+  /** Whether the broker is known to accept a request with a body of this size. If in doubt, it asks for next time. */
+  accepts (connection: Connection, bodyBytes: number): boolean {
+    const limit = this.#limitOf(connection)
+    if (limit.headerBytes + bodyBytes <= limit.bytes) return true
+    this.learn(connection)
+    return false
   }
 
-  /** Notes a request. @returns a function to call when its response has arrived */
-  attempt (connection: Connection, bytes: number): () => void {
-    const largest = this.#largest.get(connection) ?? { sent: 0, confirmed: 0 }
-    this.#largest.set(connection, largest)
-    largest.sent = Math.max(largest.sent, bytes)
-    return () => {
-      largest.confirmed = Math.max(largest.confirmed, bytes)
-    }
+  /** Asks the broker for its limit, once for each connection. It never rejects. */
+  learn (connection: Connection): Promise<void> {
+    const limit = this.#limitOf(connection)
+    limit.asked ??= connection.request(apiVersions, 3, ownSoftware).then(({ requestBytesMax }) => {
+      limit.bytes = Math.max(requestBytesMax, lowestLimit)
+    }, () => {
+      limit.asked = undefined
+    })
+    return limit.asked
   }
 
-  #learnFromClosed (): void {
-    for (const [connection, { sent, confirmed }] of this.#largest) {
-      if (connection.isOpen) continue
-      this.#largest.delete(connection)
-      if (sent === confirmed) continue
-      this.#loweredBytes = Math.max(confirmed, sent / 2)
-      this.#loweredUntilMs = systemClock.monotonicMs() + loweredMs
+  #limitOf (connection: Connection): Limit {
+    let limit = this.#limits.get(connection)
+    if (limit === undefined) {
+      limit = {
+        bytes: lowestLimit,
+        asked: undefined,
+        headerBytes: headerBytes + Buffer.byteLength(connection.clientId)
+      }
+      this.#limits.set(connection, limit)
     }
+    return limit
   }
 }

@@ -10,7 +10,7 @@
  */
 import { setTimeout } from 'node:timers/promises'
 import { ErrorCode } from '../../base/domain/error-code.ts'
-import { apiVersions } from '../../protocol/apis/api-versions.ts'
+import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { joinGroup } from '../../protocol/apis/join-group.ts'
 import { leaveGroup } from '../../protocol/apis/leave-group.ts'
 import { offsetCommit } from '../../protocol/apis/offset-commit.ts'
@@ -323,10 +323,7 @@ export class GroupMember {
 
   async #commitsById (connection: Connection): Promise<boolean> {
     if (!this.#takesIds.has(connection)) {
-      const { apiKeys } = await connection.request(apiVersions, 3, {
-        clientSoftwareName: 'ringmq',
-        clientSoftwareVersion: '1'
-      })
+      const { apiKeys } = await connection.request(apiVersions, 3, ownSoftware)
       this.#takesIds.set(
         connection,
         apiKeys.some(({ apiKey, maxVersion }) => apiKey === offsetCommit.key && maxVersion >= commitVersions.byId)

@@ -4,7 +4,7 @@
  */
 import { ErrorCode } from '../../base/domain/error-code.ts'
 import { levelFeature, schedulesLevel } from '../../base/versions.ts'
-import { apiVersions } from '../../protocol/apis/api-versions.ts'
+import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { controlLevelProblem, jobLevelProblem } from '../../protocol/jobs.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { BrokerError } from '../errors/broker-error.ts'
@@ -33,8 +33,7 @@ export class LevelProbes {
   }
 
   async #probe (connection: Connection): Promise<void> {
-    const software = { clientSoftwareName: 'ringmq', clientSoftwareVersion: '1' }
-    const { finalizedFeatures } = await connection.request(apiVersions, 3, software)
+    const { finalizedFeatures } = await connection.request(apiVersions, 3, ownSoftware)
     this.#levels.set(connection, finalizedFeatures.find(({ name }) => name === levelFeature)?.maxVersionLevel ?? 0)
   }
 }

@@ -66,11 +66,6 @@ const inFlightMax = 5
 /** The fraction of the topic's batch size limit that is used, because compression can make a batch larger. */
 const usableShare = 0.95
 /**
- * The size limit of a shared request without acks=all. Its batches cannot be retried if the broker closes the
- * connection, so it stays below any likely `max_request_bytes`.
- */
-const unrepeatableBytesMax = 30_000
-/**
  * Returns the result to assume when the broker sent none. With acks=0 that means success. Otherwise the response
  * omitted the partition, and the batch's outcome is unknown.
  */
@@ -107,7 +102,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   #route: Route | undefined
   /** Whether a batch has timed out in the broker since one was last stored. */
   #isStalled = false
-  /** A shared request is no larger than a full batch, which the broker and the link must be able to take anyway. */
+  /** A shared request is no larger than a full batch, which the link must be able to take anyway. */
   #sharedBytesMax = 0
   #hasFailed = false
   /** The number of failed attempts since a batch was last stored. */
@@ -208,7 +203,9 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
   #resume (): void {
     this.#isRunning = true
     const route = this.#route
-    if (route?.connection.isOpen === true && route.topic === this.#router.get(this.#options.topic)) {
+    // With acks=0 a closed connection is the only sign of a new leader, so it must count as a failure.
+    const isKept = route !== undefined && (route.connection.isOpen || this.#session.acks === 0)
+    if (isKept && route.topic === this.#router.get(this.#options.topic)) {
       this.#connection = route.connection
       this.#send()
     } else this.#reconnect(false)
@@ -238,7 +235,7 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
         continue
       }
       this.#connection = this.#route.connection
-      this.#sharedBytesMax = Math.min(this.#batchBytes(), this.#session.acks === -1 ? Infinity : unrepeatableBytesMax)
+      this.#sharedBytesMax = this.#batchBytes()
       return this.#send()
     }
     this.#rest()
@@ -253,7 +250,10 @@ export class PartitionWriter implements Accumulator<BatchBuilder, BatchResponse>
     }
     // A recreated topic may lack this partition, so that waiting for its leader is pointless.
     this.#options.routedId?.(topic)
-    return await this.#router.leaderOf(topic, partition, isAgain, this.#isStalled)
+    const route = await this.#router.leaderOf(topic, partition, isAgain, this.#isStalled)
+    // If the client closed with this response still due, the socket would be reset and drop the batches in its buffer.
+    if (this.#session.acks === 0) await this.#router.sizes.learn(route.connection)
+    return route
   }
 
   /** Sends the batches that are ready, up to the in-flight limit. */

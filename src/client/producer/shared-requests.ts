@@ -5,13 +5,12 @@
  * | event | what happens |
  * |---|---|
  * | a second batch of a partition is ready | it starts the next request, because Kafka takes one for each partition |
- * | the request would exceed a batch's `sharedBytesMax` | that batch starts the next request |
+ * | the request would exceed a batch's `sharedBytesMax` or the broker's limit | that batch starts the next request |
  * | one topic is named and another has an id | they take separate requests, whose versions differ |
  * | the response has another order | results are matched by topic and partition |
  * | the response omits a partition | only that batch gets no result |
  * | one partition has an error or a new leader | only its writer retries |
  * | the connection breaks, or a quota holds the request too long | every batch fails, as it would have alone |
- * | the broker closes the connection at a large request | retries travel alone, and `RequestSizes` lowers the limit |
  * | a partition stalls | the others get their results at the broker's timeout, and it retries on another connection |
  *
  * Requests leave in the order in which they were started, so the batches of a partition keep their order.
@@ -56,19 +55,23 @@ interface OpenRequest<Result> {
 
 /** A broker handles all batches of a request in one turn of its event loop. */
 const batchesMax = 1000
-/** Upper bounds for the fields around a topic's name and around a batch. */
-const [topicOverhead, batchOverhead] = [5, 10]
+/** Larger requests are not faster. */
+const requestBytesMax = 1_000_000
+/** Upper bounds for the fields around the transactional id, around a topic's name and around a batch. */
+const [requestOverhead, topicOverhead, batchOverhead] = [20, 5, 10]
 
 export class SharedRequests<Result extends { readonly index: number }> {
   readonly #sizes: RequestSizes
   readonly #send: Send<Result>
+  readonly #overhead: number
   readonly #open = new Map<Connection, OpenRequest<Result>>()
   /** What runs at the end of this turn of the event loop, or undefined if that is not scheduled. */
   #steps: Array<() => void> | undefined
 
-  constructor (sizes: RequestSizes, send: Send<Result>) {
+  constructor (sizes: RequestSizes, send: Send<Result>, transactionalId = '') {
     this.#sizes = sizes
     this.#send = send
+    this.#overhead = requestOverhead + Buffer.byteLength(transactionalId)
   }
 
   /** Calls `step` at the end of this turn of the event loop, just before the open requests are sent. */
@@ -86,7 +89,7 @@ export class SharedRequests<Result extends { readonly index: number }> {
     const added = records.length + batchOverhead + (partitions === undefined ? key.length + topicOverhead : 0)
     const bytesMax = Math.min(request.bytesMax, sharedBytesMax)
     const fits = request.isById === isById && request.bytes + added <= bytesMax && partitions?.has(index) !== true
-    if (request.count > 0 && !fits) {
+    if (request.count > 0 && !(fits && this.#sizes.accepts(connection, this.#overhead + request.bytes + added))) {
       this.#dispatch(connection, request)
       return this.add(connection, entry)
     }
@@ -105,7 +108,7 @@ export class SharedRequests<Result extends { readonly index: number }> {
   }
 
   #begin (connection: Connection, isById: boolean): OpenRequest<Result> {
-    const request = { isById, topics: new Map(), count: 0, bytes: 0, bytesMax: this.#sizes.bytesMax(connection) }
+    const request = { isById, topics: new Map(), count: 0, bytes: 0, bytesMax: requestBytesMax }
     this.#open.set(connection, request)
     return request
   }
@@ -134,9 +137,7 @@ export class SharedRequests<Result extends { readonly index: number }> {
       const { topic, topicId } = partitions[0]!
       topics.push({ name: request.isById ? '' : topic, topicId, partitions })
     }
-    const confirmSize = request.count > 1 ? this.#sizes.attempt(connection, request.bytes) : undefined
     this.#send(connection, topics).then(response => {
-      if (response !== undefined) confirmSize?.()
       // The batches that these results release leave before the callers resume, so that the broker works meanwhile.
       Promise.resolve().then(this.#dispatchAll)
       if (request.count === 1) topics[0]!.partitions[0]!.resolve(response?.topics[0]?.partitions[0])

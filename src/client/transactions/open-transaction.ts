@@ -88,7 +88,7 @@ export class OpenTransaction implements Transaction {
         timeoutMs: brokerTimeoutMs(router.cluster.responseTimeoutMs),
         transactionalId: session.transactionalId,
         version: produceVersion(identity)
-      }, topics))
+      }, topics), session.transactionalId)
     this.#joins = new SerialAccumulator<JoiningPartition[], void>(
       () => [],
       async partitions => await session.join(identity, partitions)

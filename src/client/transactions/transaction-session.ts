@@ -18,7 +18,7 @@ import { transactionsTopic } from '../../base/domain/internal-topics.ts'
 import { levelFeature } from '../../base/versions.ts'
 import { addOffsetsToTxn } from '../../protocol/apis/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../protocol/apis/add-partitions-to-txn.ts'
-import { apiVersions } from '../../protocol/apis/api-versions.ts'
+import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { endTxn } from '../../protocol/apis/end-txn.ts'
 import { initProducerId } from '../../protocol/apis/init-producer-id.ts'
 import { txnOffsetCommit } from '../../protocol/apis/txn-offset-commit.ts'
@@ -70,7 +70,6 @@ const levelWaitMsMax = 10_000
  */
 const idleMsMax = 10_000
 const inputsMax = 10_000
-const software = { clientSoftwareName: 'ringmq', clientSoftwareVersion: '1' }
 const versionFeature = 'transaction.version'
 const requestVersions = {
   1: { produce: 9, storeOffsets: 3, end: 3 },
@@ -164,7 +163,7 @@ export class TransactionSession {
     const { transactionalId, transactionMs: transactionTimeoutMs } = this.#options
     const { producerId = -1, epoch: producerEpoch = -1 } = this.#identity ?? {}
     return await this.#coordinator.request(async connection => {
-      const { supportedFeatures, finalizedFeatures } = await connection.request(apiVersions, 3, software)
+      const { supportedFeatures, finalizedFeatures } = await connection.request(apiVersions, 3, ownSoftware)
       const isSecond = finalizedFeatures.some(({ name, maxVersionLevel }) =>
         name === versionFeature && maxVersionLevel >= 2
       )
@@ -199,7 +198,7 @@ export class TransactionSession {
    */
   async #supportsTransactions (): Promise<boolean> {
     try {
-      const { supportedFeatures } = await (await this.#cluster.any()).request(apiVersions, 3, software)
+      const { supportedFeatures } = await (await this.#cluster.any()).request(apiVersions, 3, ownSoftware)
       return supportedFeatures.some(({ name, maxVersion }) =>
         name === levelFeature && maxVersion >= transactionsTopic.level
       )

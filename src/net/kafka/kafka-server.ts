@@ -16,6 +16,7 @@ import type { TopicId } from '../../base/domain/ids.ts'
 import { apiIndex, errorIndex, metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
 import type { AnyApi } from '../../protocol/api.ts'
 import { advertise, apis } from '../../protocol/apis.ts'
+import { ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { readRequest, readRequestHeader, type RequestHeader } from '../../protocol/frame.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
@@ -48,7 +49,7 @@ export interface HttpPort {
 }
 
 export class KafkaServer implements ProtocolServer, SessionHost, RequestContext {
-  readonly options: RequestOptions
+  readonly options: KafkaServerOptions
   readonly gateway: Gateway
   readonly metadata: MetadataCache
   readonly reader: FetchReader
@@ -209,13 +210,15 @@ export class KafkaServer implements ProtocolServer, SessionHost, RequestContext 
   #respondWithVersions (session: Session, { apiVersion, correlationId, codec }: RequestHeader, frame: Reader): boolean {
     const api: AnyApi = apis.apiVersions
     const known = api.serves(apiVersion)
-    if (known) session.introduce(codec!.readRequest(frame).clientSoftwareName)
+    const software: string = known ? codec!.readRequest(frame).clientSoftwareName : ''
+    if (known) session.introduce(software)
     const exchange = new Exchange(session, api, known ? apiVersion : 0, correlationId, this.gateway.now)
     session.begin(exchange)
     this.metrics.add(metrics.requests, 1, apiIndex(api.key))
     exchange.respond({
       errorCode: known ? ErrorCode.NONE : ErrorCode.UNSUPPORTED_VERSION,
       apiKeys: session.login === undefined ? offered : offeredWithSasl,
+      requestBytesMax: software === ownSoftware.clientSoftwareName ? this.options.limits.requestBytesMax : 0,
       ...describeFeatures(this)
     })
     return true

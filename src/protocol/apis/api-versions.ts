@@ -3,9 +3,14 @@
  * The broker responds to an unknown version in version 0, with UNSUPPORTED_VERSION and the list of APIs.
  *
  * Version 3 adds the client's software to the request and features to the response; 4 lets a feature start at 0.
+ *
+ * Tag 10000 is RingMQ's own. Only RingMQ's SDK gets it, because not every client skips unknown tags.
  */
 import { defineApi } from '../api.ts'
 import { array, bool, int16, int32, int64, string } from '../schema.ts'
+
+/** The request with which RingMQ's SDK introduces itself. */
+export const ownSoftware = { clientSoftwareName: 'ringmq', clientSoftwareVersion: '1' } as const
 
 export const apiVersions = defineApi({
   key: 18,
@@ -36,6 +41,8 @@ export const apiVersions = defineApi({
       maxVersionLevel: int16(),
       minVersionLevel: int16()
     }).since(3).tagged(2),
-    zkMigrationReady: bool().since(3).tagged(3)
+    zkMigrationReady: bool().since(3).tagged(3),
+    /** The broker's `max_request_bytes`, or 0 if it does not tell. */
+    requestBytesMax: int32().since(3).or(0).tagged(10000)
   }
 })

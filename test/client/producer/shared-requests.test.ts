@@ -1,6 +1,8 @@
 /** Tests that batches share requests, and that each partition keeps its guarantees when they do. */
+import { channel } from 'node:diagnostics_channel'
 import t, { type Test } from 'tap'
 import { ProducerState } from '../../../src/actors/partition/producer-state.ts'
+import { formatAddress, type HostPort } from '../../../src/base/address.ts'
 import { ErrorCode } from '../../../src/base/domain/error-code.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
@@ -18,6 +20,7 @@ t.setTimeout(300_000)
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i)
 const partitions = numbers(4)
+const connectionClosed = channel('ringmq:connection:close')
 
 interface Result {
   readonly index: number
@@ -53,6 +56,7 @@ async function fake (
         topics: [{ errorCode: 0, name: 'orders', topicId, partitions: led }]
       }
     }
+    if (api === 'apiVersions') return { errorCode: 0, apiKeys: [] }
     if (api !== 'produce') return leaderResponse(api, address, () => ++ids)!
     const results: Result[] = request.topics[0].partitions.map(append)
     requests.push(results.map(({ index }) => index))
@@ -128,7 +132,7 @@ t.test('no partition starts twice with the same producer id', async t => {
 })
 
 t.test('with a broker', async t => {
-  const broker = await openBroker(t, { maxRequestBytes: 65_536 })
+  const broker = await openBroker(t)
   const client = new RingMQ({ brokers: broker.address })
   t.teardown(async () => await client.close())
   const topics = ['orders', 'payments']
@@ -158,14 +162,57 @@ t.test('with a broker', async t => {
     for (let attempt = 0; attempt < 20 && requests > expected; attempt++) requests = await count(api, work)
     t.equal(requests, expected, name)
   }
+})
 
-  const large = messages.map(message => ({ ...message, value: 'x'.repeat(6000) }))
-  await t.resolves(client.producer({ acks: 'leader' }).sendBatch(large))
-  await t.resolves(producer.sendBatch(large), 'batches that exceed max_request_bytes only together are stored')
-  t.ok(
-    await count('produce', async () => await producer.sendBatch(large)) < large.length,
-    'the client learns the limit'
-  )
+for (const maxRequestBytes of [1024, 3000]) {
+  t.test(`no request exceeds a max_request_bytes of ${maxRequestBytes}`, async t => {
+    const broker = await openBroker(t, { maxRequestBytes })
+    const client = new RingMQ({ brokers: broker.address, clientId: 'c'.repeat(200) })
+    t.teardown(async () => await client.close())
+    await client.admin().createTopic({ name: 'orders', partitions: 32 })
+    const messages = numbers(32).map(partition => ({ topic: 'orders', partition, value: 'x'.repeat(50) }))
+    let closed = 0
+    const countClosed = (): number => closed++
+    connectionClosed.subscribe(countClosed)
+    t.teardown(() => connectionClosed.unsubscribe(countClosed))
+    for (const acks of ['all', 'none', 'leader'] as const) await client.producer({ acks }).sendBatch(messages)
+    t.same((await client.producer().sendBatch(messages)).map(({ offset }) => offset), messages.map(() => 3))
+    await client.producer().sendBatch(messages.map(message => ({ ...message, delay: 3_600_000 })))
+    await client.producer({ transactionalId: 't'.repeat(200) }).transaction(tx => messages.forEach(one => tx.send(one)))
+    t.equal(closed, 0)
+  })
+}
+
+t.test('a broker that tells no limit gets shared requests of at most 1 KiB', async t => {
+  const { requests, send } = await fake(t, results => results)
+  for (const value of ['a', 'b']) await Promise.all(partitions.map(async index => await send(index, value.repeat(300))))
+  t.same(requests, [[0, 1], [2, 3], [0, 1], [2, 3]])
+})
+
+t.test('without acks, a closed connection makes the producer look for the new leader', async t => {
+  const received: number[] = []
+  const brokers: Array<HostPort & { nodeId: number }> = []
+  for (const nodeId of [1, 2]) {
+    const address = await serveApis(t, api => {
+      if (api === 'apiVersions') return { errorCode: 0, apiKeys: [] }
+      if (api === 'describeConfigs') return { results: [] }
+      if (api === 'produce') return received.push(nodeId) === 1 ? 'end' : new Promise(() => {})
+      const led = { errorCode: 0, index: 0, leaderId: received.length === 0 ? 1 : 2, replicaNodes: [], isrNodes: [] }
+      return { brokers, topics: [{ errorCode: 0, name: 'orders', topicId, partitions: [led] }] }
+    })
+    brokers.push({ nodeId, ...address })
+  }
+  const client = new RingMQ({ brokers: formatAddress(brokers[0]!) })
+  t.teardown(async () => await client.close())
+  const closed = Promise.withResolvers()
+  connectionClosed.subscribe(closed.resolve)
+  t.teardown(() => connectionClosed.unsubscribe(closed.resolve))
+  const producer = client.producer({ acks: 'none' })
+  await producer.send({ topic: 'orders', value: 'a lamp' })
+  await closed.promise
+  await producer.send({ topic: 'orders', value: 'a desk' })
+  await until(() => received.length === 2)
+  t.same(received, [1, 2])
 })
 
 t.test('two small batches of a partition take separate requests', async t => {

@@ -197,6 +197,7 @@ t.test('ApiVersions: the level that all brokers understand, and what this one co
   const client = await kit.connect(t)
   const result = await client.call(apiVersions, 4, { clientSoftwareName: 'test', clientSoftwareVersion: '1' })
   t.strictSame(result.supportedFeatures, [{ name: 'ringmq.version', minVersion: 1, maxVersion: 3 }])
+  t.equal(result.requestBytesMax, 0, 'other clients get no tag that they do not know')
   t.equal(result.finalizedFeaturesEpoch, 2)
   t.strictSame(result.finalizedFeatures, [{ name: 'ringmq.version', maxVersionLevel: 2, minVersionLevel: 2 }])
   t.equal((await client.call(apiVersions, 0, {})).errorCode, 0)
