@@ -3,14 +3,12 @@
  * checkout's SDK, divided by its cost with an earlier commit's. The method is that of `compare.ts`. A second process of
  * the earlier commit is the control: it shows how much identical code differs.
  */
-import { fork } from 'node:child_process'
-import { once } from 'node:events'
-import { join } from 'node:path'
 import { RingMQ } from '../src/index.ts'
 import { checkOut } from './earlier-commit.ts'
 import { benchOptions, figure, median, projectRoot, wants } from './harness.ts'
 import type { SdkTurns, TurnCost } from './loads/sdk-turns.ts'
 import { startRingmq } from './subjects.ts'
+import { startTurns } from './turn-process.ts'
 
 const options = benchOptions()
 const [revision = 'HEAD'] = options.names
@@ -22,7 +20,10 @@ const works = (['send', 'sendBatch', 'keyed', 'run', 'forEach', 'loop'] as const
 const valueBytes = 100
 const messages = 20_000
 const warmupTurns = options.smoke ? 0 : 10
-const turns = options.smoke ? 1 : 30
+/** A keyed turn takes several times as long as the others, so fewer of them cover the same time. */
+const turnsOf = (work: SdkTurns['work']): number => options.smoke ? 1 : work === 'keyed' ? 6 : 30
+const topicOf = (work: SdkTurns['work']): string =>
+  work.startsWith('send') ? 'written' : work === 'keyed' ? 'keyed' : 'read'
 
 const measures = {
   // A consumer fetches ahead, so its cheapest turns are those whose fetches fell into another one.
@@ -35,23 +36,19 @@ const measures = {
 
 /** Returns the costs of each process's turns. */
 async function runRound (broker: string, work: SdkTurns['work'], round: number): Promise<TurnCost[][]> {
-  const topic = work.startsWith('send') ? 'written' : work === 'keyed' ? 'keyed' : 'read'
   const children = await Promise.all(roots.map(async root => {
-    const load: SdkTurns = { root, broker, work, topic, messages, valueBytes }
-    const child = fork(join(import.meta.dirname, 'loads/sdk-turns.ts'), [JSON.stringify(load)])
-    await once(child, 'message')
-    return child
+    const load: SdkTurns = { root, broker, work, topic: topicOf(work), messages, valueBytes }
+    return await startTurns<TurnCost>('sdk-turns.ts', load)
   }))
   const costs = roots.map((): TurnCost[] => [])
-  for (let turn = 0; turn < warmupTurns + turns; turn++) {
+  for (let turn = 0; turn < warmupTurns + turnsOf(work); turn++) {
     for (const place of roots.keys()) {
       const index = (place + turn + round) % roots.length
-      children[index]!.send('turn')
-      const [cost] = await once(children[index]!, 'message') as [TurnCost]
+      const cost = await children[index]!.turn()
       if (turn >= warmupTurns) costs[index]!.push(cost)
     }
   }
-  for (const child of children) child.disconnect()
+  for (const child of children) child.stop()
   return costs
 }
 
@@ -61,8 +58,10 @@ try {
   await using client = new RingMQ({ brokers: broker })
   if (works.includes('keyed')) await client.admin().createTopic({ name: 'keyed', partitions: 64 })
   const batch = Array(1000).fill({ topic: 'read', value: Buffer.alloc(valueBytes, 'ringmq ') })
-  for (let sent = 0; sent <= (warmupTurns + turns) * messages; sent += batch.length) {
-    await client.producer().sendBatch(batch)
+  if (works.some(work => topicOf(work) === 'read')) {
+    for (let sent = 0; sent <= (warmupTurns + turnsOf('run')) * messages; sent += batch.length) {
+      await client.producer().sendBatch(batch)
+    }
   }
   for (const work of works) {
     const runs: TurnCost[][][] = []

@@ -3,7 +3,6 @@
  * @platformatic/kafka and kafkajs. All of them wait for all replicas, and use one broker, whose own cost does not
  * count. The row `keyed` spreads each call over 64 partitions, one call at a time, which makes the smallest batches.
  */
-import { join } from 'node:path'
 import { RingMQ } from '../src/index.ts'
 import {
   benchOptions,
@@ -17,25 +16,19 @@ import {
   wants
 } from './harness.ts'
 import type { SdkCost, SdkLoad } from './loads/sdk-client.ts'
-import { runProgram } from './process-stats.ts'
 import { startRingmq } from './subjects.ts'
+import { startTurns, type TurnProcess } from './turn-process.ts'
 
 const options = benchOptions()
 const sdkClients = ['ringmq', 'platformatic', 'kafkajs'] as const satisfies ReadonlyArray<SdkLoad['client']>
 const keyedPartitions = 64
-const withinMs = 300_000
-const program = join(import.meta.dirname, 'loads', 'sdk-client.ts')
-
-async function costOf (load: SdkLoad): Promise<SdkCost> {
-  const { stdout } = await runProgram(process.execPath, [program, JSON.stringify(load)], { withinMs })
-  return JSON.parse(stdout) as SdkCost
-}
 
 /** The topics that consumers read. */
-async function fill ({ port, topic, messages, valueBytes, batch }: Omit<SdkLoad, 'client' | 'work'>): Promise<void> {
+async function fill (load: Omit<SdkLoad, 'client' | 'work'>): Promise<void> {
+  const { port, topic, messages, warmupMessages, valueBytes, batch } = load
   await using client = new RingMQ({ brokers: `127.0.0.1:${port}` })
   const value = Buffer.alloc(valueBytes, 'ringmq ')
-  for (const [name, count] of [[topic, messages], [`${topic}-warm`, messages * 0.2]] as const) {
+  for (const [name, count] of [[topic, messages], [`${topic}-warm`, warmupMessages]] as const) {
     for (let left = count; left > 0; left -= batch) {
       await client.producer().sendBatch(Array.from({ length: Math.min(batch, left) }, () => ({ topic: name, value })))
     }
@@ -49,18 +42,24 @@ const medians: Result[] = []
 async function compare (load: Omit<SdkLoad, 'client'>, more: Result['settings'] = {}): Promise<void> {
   const { work, valueBytes, batch, messages } = load
   const lines: Result[] = []
+  // The keyed row needs a long warm-up, so each client keeps its process for all rounds.
+  const kept = new Map<string, TurnProcess<SdkCost>>()
   for (let round = 0; round < options.rounds; round++) {
     for (const client of sdkClients) {
       const topic = work === 'produce' ? `${load.topic}-${client}-${round}` : load.topic
       lines.push(
         await results.measure(work, { client, valueBytes, batch, messages, ...more }, async () => {
+          const child = kept.get(client) ?? await startTurns<SdkCost>('sdk-client.ts', { ...load, client, topic })
           if (!options.smoke) settleDisk()
-          const { seconds, user, system, bytes } = await costOf({ ...load, client, topic })
+          const { seconds, user, system, bytes } = await child.turn()
+          if (work === 'keyed') kept.set(client, child)
+          else child.stop()
           return { messages, bytes, seconds, cpu: { user, system }, checksum: new Checksum().add(bytes).toString() }
         }, round)
       )
     }
   }
+  for (const child of kept.values()) child.stop()
   for (const client of sdkClients) medians.push(summary(lines.filter(({ settings }) => settings.client === client)))
 }
 
@@ -73,6 +72,7 @@ async function onePartition (port: number, work: 'produce' | 'consume'): Promise
       work,
       topic: `${work}-${valueBytes}`,
       messages: sized(count),
+      warmupMessages: sized(count) / 5,
       valueBytes,
       batch: 100,
       callers: 4
@@ -85,8 +85,10 @@ async function onePartition (port: number, work: 'produce' | 'consume'): Promise
 async function keyed (port: number, flush: string): Promise<void> {
   await using client = new RingMQ({ brokers: `127.0.0.1:${port}` })
   await client.admin().createTopic({ name: 'keyed', partitions: keyedPartitions })
+  // Code that runs once for each request needs many calls before V8 has compiled it.
+  const counts = { warmupMessages: sized(200_000), messages: sized(30_000) }
   await compare(
-    { port, work: 'keyed', topic: 'keyed', messages: sized(150_000), valueBytes: 100, batch: 100, callers: 1 },
+    { port, work: 'keyed', topic: 'keyed', ...counts, valueBytes: 100, batch: 100, callers: 1 },
     { partitions: keyedPartitions, flush }
   )
 }

@@ -1,7 +1,6 @@
 /**
- * One client library at work, in a process of its own: `node bench/loads/sdk-client.ts
- * '{"client":"ringmq","work":"produce",…}'`. It does the work twice, first to warm up, and prints what the
- * second time cost this process, all its threads.
+ * One client library at work, in a process of its own, for `bench/sdk.ts`. It warms up, and then does the work once for
+ * each request of the parent, and reports what that cost all threads of this process.
  */
 import { Consumer, MessagesStreamModes, Producer } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
@@ -11,9 +10,10 @@ export interface SdkLoad {
   readonly client: 'ringmq' | 'platformatic' | 'kafkajs'
   readonly work: 'produce' | 'keyed' | 'consume'
   readonly port: number
-  /** Where it produces to, or what it reads from the beginning: `TOPIC-warm` holds a fifth of the messages. */
+  /** Where it produces to, or what it reads from the beginning: `TOPIC-warm` holds the messages of the warm-up. */
   readonly topic: string
   readonly messages: number
+  readonly warmupMessages: number
   readonly valueBytes: number
   /** Messages of one call. */
   readonly batch: number
@@ -38,7 +38,6 @@ interface Client {
   sendKeyed(topic: string, messages: Array<{ topic: string, key: Buffer, value: Buffer }>): Promise<unknown>
   /** Resolves when `take` returns true. */
   read(topic: string, take: (value: Uint8Array) => boolean): Promise<void>
-  close(): Promise<void>
 }
 
 const starters: Record<SdkLoad['client'], (broker: string) => Promise<Client>> = {
@@ -53,8 +52,7 @@ const starters: Record<SdkLoad['client'], (broker: string) => Promise<Client>> =
         await client.consumer({ group: groupOf(topic), topics: [topic] }).run(messages => {
           for (const { value } of messages) if (take(value!)) end.abort()
         }, { signal: end.signal })
-      },
-      close: async () => await client.close()
+      }
     }
   },
   platformatic: async broker => {
@@ -69,8 +67,7 @@ const starters: Record<SdkLoad['client'], (broker: string) => Promise<Client>> =
         const stream = await consumer.consume({ topics: [topic], mode: MessagesStreamModes.EARLIEST })
         for await (const { value } of stream) if (take(value)) break
         await consumer.close(true)
-      },
-      close: async () => await producer.close()
+      }
     }
   },
   kafkajs: async broker => {
@@ -93,8 +90,7 @@ const starters: Record<SdkLoad['client'], (broker: string) => Promise<Client>> =
         })
         await done
         await consumer.disconnect()
-      },
-      close: async () => await producer.disconnect()
+      }
     }
   }
 }
@@ -127,24 +123,19 @@ async function consume (client: Client, topic: string, messages: number): Promis
   return bytes
 }
 
-async function run (load: SdkLoad): Promise<SdkCost> {
-  const client = await starters[load.client](`127.0.0.1:${load.port}`)
-  const work = async (share: number): Promise<number> =>
-    load.work !== 'consume'
-      ? await produce(client, load, load.messages * share)
-      : await consume(client, share === 1 ? load.topic : `${load.topic}-warm`, load.messages * share)
-  // Code that runs once for each request needs many calls before V8 has compiled it.
-  await work(load.work === 'keyed' ? 1 : 0.2)
-  const before = process.cpuUsage()
-  const started = performance.now()
-  const bytes = await work(1)
-  const { user, system } = process.cpuUsage(before)
-  const seconds = (performance.now() - started) / 1000
-  await client.close()
-  return { seconds, user: user / 1e6, system: system / 1e6, bytes }
-}
-
 if (import.meta.main) {
-  console.log(JSON.stringify(await run(JSON.parse(process.argv[2]!) as SdkLoad)))
-  process.exit(0)
+  const load = JSON.parse(process.argv[2]!) as SdkLoad
+  const client = await starters[load.client](`127.0.0.1:${load.port}`)
+  const work = async (messages: number, source: string): Promise<number> =>
+    load.work === 'consume' ? await consume(client, source, messages) : await produce(client, load, messages)
+  process.on('disconnect', () => process.exit(0)).on('message', async () => {
+    const before = process.cpuUsage()
+    const started = performance.now()
+    const bytes = await work(load.messages, load.topic)
+    const { user, system } = process.cpuUsage(before)
+    const seconds = (performance.now() - started) / 1000
+    process.send!({ seconds, user: user / 1e6, system: system / 1e6, bytes } satisfies SdkCost)
+  })
+  await work(load.warmupMessages, `${load.topic}-warm`)
+  process.send!('ready')
 }
