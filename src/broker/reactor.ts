@@ -178,6 +178,7 @@ class Reactor {
     this.#scans = new Scans({
       disk,
       offload: askMain && (async request => await askMain({ kind: 'scan-segment', request } satisfies MainRequest)),
+      share: () => this.#metrics.at(metrics.logBytes) / Math.max(1, this.#total(metrics.logBytes)),
       every: ports.every,
       logger: this.#logger,
       onDamage: () => this.#metrics.add(metrics.damagedSegments)

@@ -10,7 +10,7 @@ import { Scrubber } from '../log/scrub.ts'
 
 /** Smaller scans run on this thread, because they take less time than handing them over. */
 const offloadBytesMin = 4 << 20
-/** The scrub reads 8 MiB per step, which at this interval is under 1 MB/s for all partitions of the thread. */
+/** The scrub reads 8 MiB per step, which at this interval is under 1 MB/s for the whole broker. */
 const scrubStepMs = 10_000
 
 interface Scrubbed {
@@ -28,15 +28,19 @@ export class Scans {
   readonly #scrubbed: Scrubbed[] = []
   readonly #endRounds: () => void
   #stepping: Promise<void> | undefined
+  /** The part of a step that this thread has earned since its last one. */
+  #earned = 0
 
   /**
    * @param offload  runs a scan on another thread; undefined if there is none
+   * @param share    returns this thread's part of the broker's log bytes, which is also its part of the scrub's steps
    * @param every    calls back every `periodMs`, until the returned function is called
    */
   constructor (
     options: {
       disk: Disk
       offload: Scan | undefined
+      share: () => number
       every: (periodMs: number, callback: () => void) => () => void
       logger: Logger
       onDamage: () => void
@@ -47,6 +51,9 @@ export class Scans {
     this.#logger = options.logger
     this.#onDamage = options.onDamage
     this.#endRounds = options.every(scrubStepMs, () => {
+      this.#earned += options.share()
+      if (this.#earned < 1) return
+      this.#earned--
       this.#stepping ??= this.#step()
     })
   }
@@ -54,7 +61,8 @@ export class Scans {
   readonly scan: Scan = async request => {
     const bytes = Math.min(request.toPosition, request.stopPosition ?? Infinity) - request.fromPosition
     if (this.#offload === undefined || bytes < offloadBytesMin) return await scanFile(this.#disk, request)
-    return await this.#offload(request)
+    // An error loses its code between threads, but recovery must recognise a failed read. The repeat here has the code.
+    return await this.#offload(request).catch(async () => await scanFile(this.#disk, request))
   }
 
   /** Scrubs the log's closed segments, round after round, until {@link remove}. */
