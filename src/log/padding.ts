@@ -7,13 +7,16 @@
 import { readAt, syncFile } from '../disk/checked-file.ts'
 import type { Disk } from '../disk/disk.ts'
 
-const unitBytes = 64 * 1024
-/** A slower log saves little, and the kernel would often write its zeros to the disk before batches replace them. */
-const unitMsMax = 100
+/** Simulations change these, because their logs are short and slow. */
+export const paddingPace = {
+  unitBytes: 64 * 1024,
+  /** A slower log saves little, and the kernel would often write its zeros to the disk before batches replace them. */
+  unitMsMax: 100
+}
 /** A longer write gets large folios by itself. */
-const writeBytesMax = 4 * unitBytes
+const writeUnitsMax = 4
 
-const roundedUp = (size: number): number => Math.ceil(size / unitBytes) * unitBytes
+const roundedUp = (size: number): number => Math.ceil(size / paddingPace.unitBytes) * paddingPace.unitBytes
 
 export class Padding {
   #unitBeganMs = -Infinity
@@ -21,9 +24,10 @@ export class Padding {
   /** Returns the number of zeros to add to a write of the file's bytes from `start` to `end`. */
   bytesAfter (start: number, end: number, nowMs: number): number {
     if (end <= roundedUp(start)) return 0
+    const { unitBytes, unitMsMax } = paddingPace
     const isBusy = start > unitBytes && nowMs - this.#unitBeganMs <= unitMsMax
     this.#unitBeganMs = nowMs
-    return isBusy && end - start <= writeBytesMax ? roundedUp(end) - end : 0
+    return isBusy && end - start <= writeUnitsMax * unitBytes ? roundedUp(end) - end : 0
   }
 }
 
@@ -32,7 +36,7 @@ export class Padding {
  * @throws if a sync fails, as it does when the kernel could not write batches that had replaced these zeros
  */
 export async function isPadding (disk: Disk, path: string, size: number, tailBytes: number): Promise<boolean> {
-  if (tailBytes === 0 || size <= unitBytes || size + tailBytes !== roundedUp(size)) return false
+  if (tailBytes === 0 || size <= paddingPace.unitBytes || size + tailBytes !== roundedUp(size)) return false
   const file = await disk.open(path, 'write')
   try {
     const tail = new Uint8Array(tailBytes)

@@ -3,6 +3,7 @@ import { retentionPace } from '../../src/actors/partition/maintenance.ts'
 import { groupsTopic, transactionsTopic } from '../../src/base/domain/internal-topics.ts'
 import { featureRange } from '../../src/base/versions.ts'
 import { keptRuns } from '../../src/log/hidden-runs.ts'
+import { paddingPace } from '../../src/log/padding.ts'
 import { livenessPace } from '../../src/net/peers/liveness.ts'
 import { gatheringPace } from '../../src/replica/gathering.ts'
 import { trimmingLimits } from '../../src/replica/log-trimming.ts'
@@ -28,6 +29,7 @@ export function pace (world: World, brokers: readonly SimBroker[], shape: Shape)
     adjust(retentionPace, { checkMs: shape.isBrief === true ? 500 : retentionCheckMs, firstRetryPeriodMs: 0 }),
     adjust(keptRuns, { newest: runs, longest: runs }),
     adjust(gatheringPace, world.random('gathering-pace').next() < 0.5 ? { bytesPerMsMin: 0, bytesMax: 1024 } : {}),
+    adjust(paddingPace, world.random('padding').next() < 0.5 ? { unitBytes: 512, unitMsMax: 5000 } : {}),
     pacePending(world, shape),
     paceTransactions(shape.transactions),
     paceCompaction(world, brokers, shape.compaction)

@@ -87,6 +87,7 @@ export class Rounds implements AsyncDisposable {
     if (endsEarly) await disk.acceptWrites()
     const files = ending === 'kill' ? undefined : await this.#remount()
     if (ending === 'power loss') this.#count(subject.usesJournal ? 'power losses with a journal' : 'power losses', 1)
+    if (mode !== 'always') this.#count('padded logs recovered', subject.paddedCount)
     disk.empty()
     await subject.start()
     await this.#compare(files)

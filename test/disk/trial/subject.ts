@@ -4,6 +4,7 @@ import fs from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { paddingPace } from '../../../src/log/padding.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import { RawClient } from '../../broker/raw-client.ts'
 import { batchOf, createTopic, readAll, type ReadRecord } from '../../broker/requests.ts'
@@ -19,7 +20,11 @@ export const flushIntervalMs = 200
 const topic = 'trial'
 /** One of two threads then has the three logs that a journal needs. */
 const partitions = 5
-const segmentBytes = 128 * 1024
+/** Unsynced logs need larger segments and records, because only those that grow quickly beyond 128 KiB are padded. */
+const sizesOf = (mode: FlushMode): { segmentBytes: number, valueBytesMax: number } =>
+  mode === 'always'
+    ? { segmentBytes: 128 * 1024, valueBytesMax: 8000 }
+    : { segmentBytes: 384 * 1024, valueBytesMax: 20_000 }
 
 export interface SubjectOptions {
   readonly mode: FlushMode
@@ -73,13 +78,14 @@ export class Subject {
     fs.writeFileSync(this.#env.WITNESS_FAILURES, '')
     this.process = BrokerProcess.spawn({ dataDir: this.#dataDir, root, env: this.#env, flags: flags.split(' ') })
     this.#client = await RawClient.connect((await this.process.ready()).address)
-    const config = { 'segment.bytes': String(segmentBytes), 'retention.ms': '-1' }
+    const config = { 'segment.bytes': String(sizesOf(mode).segmentBytes), 'retention.ms': '-1' }
     this.#topicId ??= (await createTopic(this.#client, topic, partitions, config)).replaceAll('-', '')
   }
 
   /** Sends one record to each partition, without a retry. @returns whether all were acknowledged */
   async write (): Promise<boolean> {
-    const values = this.ledgers.map(ledger => ledger.newValue(20 + this.#options.below(8000)))
+    const { mode, below } = this.#options
+    const values = this.ledgers.map(ledger => ledger.newValue(20 + below(sizesOf(mode).valueBytesMax)))
     const { topics } = await this.#client.call(apis.produce, 9, {
       acks: -1,
       timeoutMs: 2000,
@@ -88,7 +94,7 @@ export class Subject {
     const accepted = topics[0]!.partitions.filter(({ errorCode }) => errorCode === 0)
     for (const { index, baseOffset } of accepted) {
       this.ledgers[index]!.acknowledge(baseOffset, values[index]!)
-      if (this.#options.mode === 'always') this.ledgers[index]!.promise()
+      if (mode === 'always') this.ledgers[index]!.promise()
     }
     this.acknowledgedCount += accepted.length
     if (accepted.length < partitions) await sleep(100)
@@ -125,6 +131,11 @@ export class Subject {
 
   readSegments (partition: number): SegmentFile[] {
     return this.segments(partition).map(({ path, base }) => ({ base, bytes: fs.readFileSync(path) }))
+  }
+
+  get paddedCount (): number {
+    const sizes = this.ledgers.map((_, partition) => fs.statSync(this.segments(partition).at(-1)!.path).size)
+    return sizes.filter(size => size > 0 && size % paddingPace.unitBytes === 0).length
   }
 
   get usesJournal (): boolean {
