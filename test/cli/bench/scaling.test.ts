@@ -7,6 +7,7 @@ import { saturate } from '../../../src/cli/bench/saturate-load.ts'
 import { svgChart, textChart } from '../../../src/cli/bench/scaling/chart.ts'
 import { type Evidence, limitOf } from '../../../src/cli/bench/scaling/limit.ts'
 import { planScaling } from '../../../src/cli/bench/scaling/plan.ts'
+import { notesOf, panelsOf, type Result } from '../../../src/cli/bench/scaling/report.ts'
 import { openBroker } from '../../broker/kit.ts'
 import { until } from '../../until.ts'
 
@@ -20,7 +21,10 @@ t.test('the broker doubles up to the cores, and the client grows with it', async
 })
 
 t.test('wrong flags are rejected by name', async t => {
-  t.throws(() => planScaling({ threads: '1,,2' }, 2), /--threads/)
+  for (const threads of ['1,,2', '1-4', '0', '1,257']) {
+    t.throws(() => planScaling({ threads }, 2), /--threads.*such as 1,2,6/)
+  }
+  t.throws(() => planScaling({ svg: 'chart.png' }, 2), /--svg.*chart\.svg/)
   t.throws(() => planScaling({ clientThreads: '0' }, 2), /--client-threads/)
   t.throws(() => planScaling({ flush: 'never' }, 2), /--flush/)
   t.throws(() => planScaling({ dir: import.meta.filename }, 2), /--dir/)
@@ -50,6 +54,19 @@ t.test('the limit is what was saturated', async t => {
   t.equal(limit({ busyShares: [1, 1], diskWaitCores: 1 }), 'disk', 'writes block the threads')
   t.equal(limit({ brokerCores: 2, isSynced: true }), 'disk', 'the CPU time is that of syncs')
   t.equal(limit({ brokerThreads: null, brokerCores: null, busyShares: [] }), 'unknown')
+})
+
+const resultWith = (brokerThreads: number): Result =>
+  ({ brokerThreads, messagesPerSecond: 100 * brokerThreads, messagesPerCore: 100, p99Ms: 1, limit: 'broker' }) as Result
+
+t.test('notes name the flags that distort the rate per core', async t => {
+  t.strictSame(notesOf(planScaling({}, 2), [resultWith(2)]), [])
+  t.match(notesOf(planScaling({ threads: '4' }, 2), [resultWith(4)]), [/more than 2 threads share cores/])
+  t.match(notesOf(planScaling({ warmUp: '1s' }, 2), [resultWith(2)]), [/--warm-up/])
+})
+
+t.test('bars show their ratio to the first', async t => {
+  t.strictSame(panelsOf([1, 2].map(resultWith))[0]!.bars.map(({ text }) => text), ['100', '200 (2.00×)'])
 })
 
 t.test('bars are proportional, and fit the terminal', async t => {

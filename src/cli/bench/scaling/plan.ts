@@ -37,6 +37,7 @@ export interface Plan {
 
 const brokerThreadsMax = 256
 const clientThreadsMax = 64
+export const defaultWarmUpMs = 3000
 const partitionsPerThread = 2
 const connectionsPerThread = 32
 /** A saturated disk can delay a response for many seconds. */
@@ -52,12 +53,12 @@ export function planScaling (flags: ScalingFlags, cores: number): Plan {
   if (flags.svg !== undefined && (!isWritableFolder(dirname(flags.svg)) || isWritableFolder(resolve(flags.svg)))) {
     reject('--svg', flags.svg, 'a file in an existing folder that you can write to')
   }
+  if (flags.svg?.match(/\.(png|jpe?g|pdf)$/i)) reject('--svg', flags.svg, 'the name of an SVG file, such as chart.svg')
   const diskBytesMax = Math.min(
     parseSize(diskSpace) ?? reject('--disk-space', diskSpace, 'a size such as 4GiB'),
     usableBytes(dir)
   )
-  const counts = flags.threads?.split(',').map(text => wholeNumber('--threads', text.trim(), 1, 1, brokerThreadsMax)) ??
-    doublings(Math.min(cores, brokerThreadsMax))
+  const counts = flags.threads === undefined ? doublings(Math.min(cores, brokerThreadsMax)) : threadsOf(flags.threads)
   const steps = [...new Set(counts)].sort((a, b) => a - b).map(threads => stepOf(threads, flags, cores))
   const { load } = steps.at(-1)!
   const batchBytes = batchOf(load).length
@@ -100,10 +101,17 @@ const doublings = (last: number): number[] => [
   last
 ]
 
+function threadsOf (list: string): number[] {
+  const counts = list.split(',').map(text => /^\d+$/.test(text.trim()) ? Number(text) : NaN)
+  return counts.every(count => count >= 1 && count <= brokerThreadsMax)
+    ? counts
+    : reject('--threads', list, `a list of whole numbers from 1 to ${brokerThreadsMax}, such as 1,2,6`)
+}
+
 function stepOf (brokerThreads: number, flags: ScalingFlags, cores: number): Step {
   const options = benchOptions('produce', {
     duration: '5s',
-    warmUp: '3s',
+    warmUp: `${defaultWarmUpMs}ms`,
     rounds: '1',
     batch: '1',
     partitions: String(partitionsPerThread * brokerThreads),

@@ -8,7 +8,7 @@ import type { Measured } from '../round.ts'
 import { brokerText, flushText, short, timeText, whole, workText } from '../wording.ts'
 import type { Panel } from './chart.ts'
 import type { Limit } from './limit.ts'
-import type { Plan, Step } from './plan.ts'
+import { defaultWarmUpMs, type Plan, type Step } from './plan.ts'
 
 export interface Result extends Measured, BrokerFacts {
   /** `RingMQ`, or the address of the compared broker. */
@@ -90,7 +90,7 @@ export function panelsOf (results: readonly Result[]): Panel[] {
     title,
     bars: results.map((result, index) => {
       const [value, first] = [result[name], results[0]![name]]
-      const factor = index > 0 && value !== null && first ? `  × ${(value / first).toFixed(2)}` : ''
+      const factor = index > 0 && value !== null && first ? ` (${(value / first).toFixed(2)}×)` : ''
       const limit = name === 'messagesPerSecond' && result.limit !== 'broker' ? `  limit: ${result.limit}` : ''
       return {
         label: labelOf(result),
@@ -117,6 +117,12 @@ export function notesOf ({ steps, cores, flush, isDirInMemory }: Plan, results: 
       short(result.measuredMs / 1000)
     } s.`
   )
+  if (results.some(({ isCompared, brokerThreads }) => !isCompared && brokerThreads! > cores)) {
+    notes.push(`Rows with more than ${plural(cores, 'thread')} share cores, so they do not predict a larger machine.`)
+  }
+  if (steps[0]!.warmUpMs < defaultWarmUpMs) {
+    notes.push('After so short a --warm-up, the threads may still be compiling their code, which lowers the rates.')
+  }
   const otherCores = Math.max(...results.map(result => result.otherCores ?? 0))
   if (otherCores > otherShareMax * cores) {
     notes.push(`Other programs and the kernel kept up to ${otherCores.toFixed(1)} cores busy, which lowers the rates.`)
