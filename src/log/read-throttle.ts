@@ -23,7 +23,7 @@ interface Waiting {
 
 export interface ReadThrottleOptions {
   /** See runtime/shared-buckets.ts. */
-  readonly bucket: { isSpent(): boolean, charge(bytes: number): void }
+  readonly bucket: { reserve(bytes: number): () => boolean, charge(bytes: number): void }
   /** Calls `callback` periodically until the returned function is called. */
   readonly every: (periodMs: number, callback: () => void) => () => void
 }
@@ -31,6 +31,8 @@ export interface ReadThrottleOptions {
 export class ReadThrottle {
   readonly #options: ReadThrottleOptions
   #waiting: Waiting[] = []
+  /** Tells whether the first waiting read may start. Only that one has a reservation, so the threads take turns. */
+  #isDue: (() => boolean) | undefined
   #stop: (() => void) | undefined
 
   constructor (options: ReadThrottleOptions) {
@@ -53,6 +55,7 @@ export class ReadThrottle {
   /** Drops the waiting reads without starting them. */
   close (): void {
     this.#waiting = []
+    this.#isDue = undefined
     this.#stopTimer()
   }
 
@@ -63,9 +66,11 @@ export class ReadThrottle {
 
   #check (): void {
     const { bucket } = this.#options
-    while (this.#waiting.length > 0 && !bucket.isSpent()) {
+    while (this.#waiting.length > 0) {
+      this.#isDue ??= bucket.reserve(this.#waiting[0]!.bytesMax)
+      if (!this.#isDue()) break
+      this.#isDue = undefined
       const { bytesMax, read } = this.#waiting.shift()!
-      bucket.charge(bytesMax)
       read(bytes => bucket.charge(bytes - bytesMax))
     }
     if (this.#waiting.length === 0) this.#stopTimer()

@@ -1,7 +1,7 @@
 /**
  * Token buckets in shared memory, so that a rate holds for a whole broker however its work is spread over the threads.
- * A bucket has two words: its balance in thousandths of a byte, and the time up to which it has been refilled. Every
- * update is a single atomic operation, so a thread that dies cannot block the others.
+ * A bucket has three words: its balance in thousandths of a byte, the time up to which it has been refilled, and the
+ * total of all reservations. There is no lock, so a thread that dies cannot block the others.
  */
 import type { Clock } from '../base/clock.ts'
 
@@ -15,12 +15,21 @@ export interface Bucket {
   charge(bytes: number): void
 }
 
+export interface FairBucket extends Bucket {
+  /**
+   * Charges bytes in advance, and returns a function that tells whether everything before them is paid for. If threads
+   * polled {@link isSpent} instead, the one whose timer fires first would take every refill.
+   */
+  reserve(bytes: number): () => boolean
+}
+
 export const createBuckets = (): SharedArrayBuffer =>
-  new SharedArrayBuffer(2 * bucketCount * BigInt64Array.BYTES_PER_ELEMENT)
+  new SharedArrayBuffer(3 * bucketCount * BigInt64Array.BYTES_PER_ELEMENT)
 
 export class SharedBuckets {
   readonly #balances: BigInt64Array
   readonly #refilledAtMs: BigInt64Array
+  readonly #reservedBytes: BigInt64Array
   readonly #clock: Clock
   readonly #burstMs: bigint
 
@@ -28,7 +37,8 @@ export class SharedBuckets {
   constructor (memory: SharedArrayBuffer, clock: Clock, burstMs: number) {
     const words = new BigInt64Array(memory)
     this.#balances = words.subarray(0, bucketCount)
-    this.#refilledAtMs = words.subarray(bucketCount)
+    this.#refilledAtMs = words.subarray(bucketCount, 2 * bucketCount)
+    this.#reservedBytes = words.subarray(2 * bucketCount)
     this.#clock = clock
     this.#burstMs = BigInt(Math.ceil(burstMs))
   }
@@ -37,7 +47,7 @@ export class SharedBuckets {
    * Returns the bucket of a key. Its debt is kept in bytes, so a new rate applies to the debt as well. Keys that differ
    * by a multiple of {@link bucketCount} share a bucket.
    */
-  bucket (key: number, bytesPerSecond: number): Bucket {
+  bucket (key: number, bytesPerSecond: number): FairBucket {
     const bucket = key % bucketCount
     const rate = BigInt(Math.ceil(Math.min(bytesPerSecond, bytesPerSecondMax)))
     return {
@@ -47,6 +57,17 @@ export class SharedBuckets {
       },
       charge: bytes => {
         Atomics.sub(this.#balances, bucket, BigInt(bytes) * 1000n)
+      },
+      reserve: bytes => {
+        // Otherwise the time before the reservation would pay for it, beyond the burst.
+        this.#refill(bucket, rate)
+        Atomics.sub(this.#balances, bucket, BigInt(bytes) * 1000n)
+        const before = Atomics.add(this.#reservedBytes, bucket, BigInt(bytes))
+        return () => {
+          this.#refill(bucket, rate)
+          const since = Atomics.load(this.#reservedBytes, bucket) - before
+          return Atomics.load(this.#balances, bucket) + since * 1000n > 0n
+        }
       }
     }
   }

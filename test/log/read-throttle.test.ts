@@ -89,3 +89,14 @@ t.test('the rate is the total of all threads, and one thread alone gets all of i
     t.ok(reads >= 99 && reads <= 102, `${reads} reads with ${busy} busy`)
   }
 })
+
+t.test('busy threads get equal shares, also if their reads are shorter than expected', async t => {
+  for (const bytesMax of [10_000, 100_000]) {
+    const [scheduler, buckets] = [new VirtualScheduler(), createBuckets()]
+    const threads = Array.from({ length: 4 }, () => setUp(100_000, scheduler, buckets))
+    for (let i = 0; i < 400; i++) threads[i % 4]!.read(i, 10_000, bytesMax)
+    await scheduler.advance(10_000)
+    const reads = threads.map(({ begun }) => begun.length)
+    t.ok(reads.every(count => count >= 24 && count <= 26), `${reads.join(', ')} reads`)
+  }
+})
