@@ -49,6 +49,7 @@ import { heapBytesMax } from '../runtime/heap-guard.ts'
 import type { ThreadContext } from '../runtime/program.ts'
 import type { Scans } from './scans.ts'
 import { type Service, StallWatch } from './stall-watch.ts'
+import { jobHeapBytes } from './thread-budgets.ts'
 
 /**
  * A partition rejects appends above this many unflushed bytes, from any sender. It is the credit of several threads.
@@ -56,7 +57,7 @@ import { type Service, StallWatch } from './stall-watch.ts'
 const pendingBytesMax = 64 * 1024 * 1024
 /** The limit for this thread's batches that wait for their transaction coordinators. */
 const joinBytesMax = 4 * 1024 * 1024
-export const jobLimits = jobLimitsOf(heapBytesMax()) // lower in simulations
+export const jobLimits = jobLimitsOf(jobHeapBytes(heapBytesMax(), process.constrainedMemory())) // lower in simulations
 
 /** Ticks are missed just after a start, before a counter's first sample, so a gauge shows them for this long. */
 const missedTicksShownMs = 15 * 60_000

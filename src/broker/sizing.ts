@@ -7,6 +7,7 @@ import { type BrokerConfig, brokerConfig, type SettingName, settings } from '../
 import { formatBytes } from '../base/text/units.ts'
 import { isSoftMemoryLimit } from '../linux/soft-memory-limit.ts'
 import { threadsMax } from '../runtime/placement.ts'
+import { usualHeapBytes } from './thread-budgets.ts'
 
 const mib = 2 ** 20
 /** The memory that the defaults allow for each thread, and once more for the rest of the process. */
@@ -18,8 +19,6 @@ const threadBytes = 48 * mib
 const threadWriteCacheBytes = 4 * mib
 const threadReadCacheBytes = 16 * mib
 const cleanerBytesMin = 32 * mib
-/** A thread whose heap grows beyond this is terminated and replaced, before the machine runs out of memory. */
-const heapBytesMax = 2048 * mib
 /** Nearly all allocations are garbage within milliseconds, so V8's default of 48 MiB would be wasted. */
 const maxYoungGenerationSizeMb = 12
 
@@ -66,7 +65,7 @@ export function sizeBroker (wanted: BrokerConfig, isGiven: (name: SettingName) =
     ...Object.fromEntries(Object.entries(fitted).filter(([name]) => !isGiven(name as SettingName)))
   }
   // The limit is not divided, because one thread may hold nearly all state, such as the job queue's.
-  const heapBytes = limit === 'hard' ? Math.min(heapBytesMax, memoryBytes) : heapBytesMax
+  const heapBytes = limit === 'hard' ? Math.min(usualHeapBytes, memoryBytes) : usualHeapBytes
   return {
     config,
     defaults: { ...usual, ...fitted },

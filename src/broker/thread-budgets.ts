@@ -6,6 +6,8 @@ import { type SystemLimits, systemLimits } from '../runtime/system-options.ts'
 
 const mib = 2 ** 20
 const creditRequestsMin = 1024
+/** A thread whose heap grows beyond this is terminated and replaced, before the machine runs out of memory. */
+export const usualHeapBytes = 2048 * mib
 
 interface Resources {
   readonly threads: number
@@ -38,3 +40,11 @@ const partOf = (totalBytes: number, { threads, memoryBytes = Infinity }: Resourc
  */
 export const keptOpenMax = (threads: number, descriptorsMax = Infinity): number =>
   Math.min(128, Math.ceil(descriptorsMax / 16 / threads))
+
+/**
+ * Returns the heap size from which the job queue derives its limits. They do not fall with a heap that was only fitted
+ * to a container: each allows for a fraction of the heap, so they would refuse jobs for which there is enough memory.
+ * @param limitBytes  the container's memory limit, or 0
+ */
+export const jobHeapBytes = (heapBytes: number, limitBytes: number): number =>
+  limitBytes > 0 && heapBytes >= limitBytes ? Math.max(heapBytes, usualHeapBytes) : heapBytes

@@ -2,7 +2,13 @@
 import t from 'tap'
 import { brokerConfig, type SettingName } from '../../src/base/config/config.ts'
 import { type Machine, sizeBroker, type Sizing, thisMachine } from '../../src/broker/sizing.ts'
-import { creditRequests, keptOpenMax, mailboxLimits, peerAssemblyBytes } from '../../src/broker/thread-budgets.ts'
+import {
+  creditRequests,
+  jobHeapBytes,
+  keptOpenMax,
+  mailboxLimits,
+  peerAssemblyBytes
+} from '../../src/broker/thread-budgets.ts'
 import { diskQuotas } from '../../src/disk/disk.ts'
 import { isSoftMemoryLimit } from '../../src/linux/soft-memory-limit.ts'
 
@@ -38,6 +44,13 @@ t.test('given settings are kept, with a warning if they cannot fit', async t => 
 t.test('a heap may grow as far as the system lets it, up to 2 GiB', async t => {
   const machines = [machine(32, 512), machine(32, 4096), machine(32, 512, 'soft'), machine(2, 512, 'none')]
   t.same(machines.map(on => size(on).resourceLimits.maxOldGenerationSizeMb), [512, 2048, 2048, 2048])
+})
+
+t.test('a container does not lower the limits of the job queue, but a heap size that was chosen does', async t => {
+  t.equal(jobHeapBytes(524 * mib, 512 * mib), 2048 * mib)
+  for (const limit of [0, 512 * mib, 2 ** 64]) {
+    for (const chosen of [256 * mib, 4096 * mib]) t.equal(jobHeapBytes(chosen, limit), chosen)
+  }
 })
 
 t.test('absent and soft limits are recognised', async t => {
