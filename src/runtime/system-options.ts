@@ -25,7 +25,8 @@ export const systemLimits = {
   turnEndRoundsMax: 4,
   /** The maximum number of failed requests that are remembered in order to drop their late replies. */
   lateRepliesMax: 4096,
-  heldBytesMax: 4 << 20,
+  /** More than a thread's clients may have in flight, so that a move makes them wait and rejects no writes. */
+  heldBytesMax: 24 << 20,
   heldMs: 5000,
   /** The longest time that an idle thread sleeps before it polls its rings. Another thread can wake it sooner. */
   sleepMs: 1000,

@@ -1,6 +1,7 @@
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
 import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'
+import { bytesInFlightMax } from '../../src/net/gateway/gateway.ts'
 import type { Actor, Outbox, Request } from '../../src/runtime/actor.ts'
 import { ActorSystem } from '../../src/runtime/actor-system.ts'
 import { ActorState, Placement, stateOf } from '../../src/runtime/placement.ts'
@@ -508,4 +509,14 @@ t.test('a request gets its response if the target begins to move while the reque
 
   t.same([...before.kinds(), ...after.kinds()], ['ping'])
   t.same(client.kinds(), ['pong'])
+})
+
+t.test('all that clients may have in flight is held for a moving actor, and arrives in order', async t => {
+  const { system, scheduler, start } = setup()
+  system.placement.set(id(1), 0 as ThreadIndex, ActorState.moving)
+  const batches = Array.from({ length: 64 }, (_, n) => ({ kind: `${n}`, bytes: new Uint8Array(bytesInFlightMax / 64) }))
+  for (const batch of batches) system.tell(id(1), batch)
+  await scheduler.advance(100)
+  const moved = await start(1, new Probe())
+  t.same(moved.kinds(), batches.map(({ kind }) => kind))
 })

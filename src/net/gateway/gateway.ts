@@ -51,9 +51,9 @@ const subscribeDeadlineMs = 5000
 const sweepMs = 5000
 /**
  * The most bytes of batches that this thread may have in flight to all partitions together. It is below the amount that
- * a link to another thread may buffer.
+ * a link to another thread may buffer, and that is held for partitions while they move.
  */
-const bytesInFlightMax = 16 * 1024 * 1024
+export const bytesInFlightMax = 16 * 1024 * 1024
 /** The number of free slots for actor requests that a client request needs to be admitted, as it can fan out widely. */
 const requestsPerFrame = 2048
 
