@@ -7,7 +7,7 @@ import type { Actor, Undeliverable } from './actor.ts'
 import { type ActorContext, type Cell, Unstartable } from './cell.ts'
 import { ActorState, stateOf, versionOf, type Placement } from './placement.ts'
 import type { OnRuntimeEvent } from './runtime-event.ts'
-import type { Scheduler } from './scheduler.ts'
+import { afterRunningFor, type Scheduler } from './scheduler.ts'
 import type { SystemLimits } from './system-options.ts'
 
 /** The maximum number of actors that close concurrently when the thread shuts down. */
@@ -233,9 +233,10 @@ export class ActorLifecycle {
   async #closeActor (cell: Cell, actor: Actor<Message>): Promise<void> {
     const id = cell.self
     const { limits, onEvent, scheduler } = this.#host
-    const cancel = scheduler.later(
+    const cancel = afterRunningFor(
       limits.closeMs,
-      () => onEvent({ kind: 'actor-close-late', actor: id, closeMs: limits.closeMs })
+      () => onEvent({ kind: 'actor-close-late', actor: id, closeMs: limits.closeMs }),
+      scheduler
     )
     try {
       await actor.close!()

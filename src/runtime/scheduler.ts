@@ -25,3 +25,18 @@ export const nodeScheduler: Scheduler = {
     return () => clearTimeout(timer)
   }
 }
+
+const timeoutSteps = 10
+
+/**
+ * Like {@link Scheduler.later}, for a timeout that declares a thread broken. The time passes in steps, and a pause of
+ * the whole process, such as `docker pause`, uses up only one of them however long it lasts.
+ */
+export function afterRunningFor (delayMs: number, callback: () => void, scheduler = nodeScheduler): () => void {
+  let cancel: () => void
+  const wait = (steps: number): void => {
+    cancel = scheduler.later(delayMs / timeoutSteps, steps === 1 ? callback : () => wait(steps - 1))
+  }
+  wait(timeoutSteps)
+  return () => cancel()
+}

@@ -7,6 +7,7 @@ import { Codecs } from './codec.ts'
 import { HeapGuard } from './heap-guard.ts'
 import { Placement } from './placement.ts'
 import type { ActorSpec, Program, RunningProgram, ThreadContext } from './program.ts'
+import { afterRunningFor } from './scheduler.ts'
 import { collectStartGarbage, FirstRest } from './start-garbage.ts'
 import {
   CallExpired,
@@ -153,16 +154,14 @@ function startBeat (words: Int32Array, beatMs: number, onBeat: (utilization: num
 }
 
 async function within<T> (deadlineMs: number, work: Promise<T>): Promise<T> {
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<never>((_resolve, reject) => {
-    timer = setTimeout(
-      () => reject(new CallExpired(`the supervisor did not respond within ${deadlineMs} ms`)),
-      deadlineMs
-    )
-  })
+  const late = Promise.withResolvers<never>()
+  const cancel = afterRunningFor(
+    deadlineMs,
+    () => late.reject(new CallExpired(`the supervisor did not respond within ${deadlineMs} ms`))
+  )
   try {
-    return await Promise.race([work, late])
+    return await Promise.race([work, late.promise])
   } finally {
-    clearTimeout(timer)
+    cancel()
   }
 }

@@ -16,6 +16,7 @@ import { ActorState, actorsMax, createPlacement, Placement, threadsMax } from '.
 import type { ActorSpec } from './program.ts'
 import { meshSizesFor, RingMesh } from './ring-mesh.ts'
 import type { OnRuntimeEvent } from './runtime-event.ts'
+import { afterRunningFor } from './scheduler.ts'
 import type { SystemLimits } from './system-options.ts'
 import { Thread, ThreadGone, type ThreadEnd } from './thread.ts'
 import {
@@ -379,16 +380,14 @@ export class Supervisor implements SupervisorControl {
 
   /** Terminates a thread, whatever it is doing. Resolves when the thread has exited or turned out to be stuck. */
   async #terminate (thread: Thread): Promise<void> {
-    let timer: NodeJS.Timeout | undefined
-    const stuck = new Promise<void>(resolve => {
-      timer = setTimeout(() => {
-        this.#onEvent({ kind: 'thread-stuck', thread: thread.thread, actor: thread.currentActor })
-        resolve()
-      }, this.#options.terminateMs)
+    const stuck = Promise.withResolvers<void>()
+    const cancel = afterRunningFor(this.#options.terminateMs, () => {
+      this.#onEvent({ kind: 'thread-stuck', thread: thread.thread, actor: thread.currentActor })
+      stuck.resolve()
     })
     thread.terminate()
-    await Promise.race([thread.exited, stuck])
-    clearTimeout(timer)
+    await Promise.race([thread.exited, stuck.promise])
+    cancel()
   }
 
   /** Marks a thread's actors as unreachable and disconnects its peers, so that no request waits for those actors. */

@@ -3,6 +3,7 @@ import { getCompileCacheDir } from 'node:module'
 import { dirname } from 'node:path'
 import { MessageChannel, Worker, type ResourceLimits } from 'node:worker_threads'
 import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
+import { afterRunningFor } from './scheduler.ts'
 import {
   CallExpired,
   expose,
@@ -105,17 +106,17 @@ export class Thread {
     if (this.#gone) throw new ThreadGone(`thread ${this.thread} ended`, { cause: this.#error })
     return await new Promise<T>((resolve, reject) => {
       const end = (error: Error): void => {
-        clearTimeout(timer)
+        cancel()
         this.#callsInFlight.delete(end)
         reject(error)
       }
-      const timer = setTimeout(
-        () => end(new CallExpired(`thread ${this.thread} did not respond within ${deadlineMs} ms`)),
-        deadlineMs
+      const cancel = afterRunningFor(
+        deadlineMs,
+        () => end(new CallExpired(`thread ${this.thread} did not respond within ${deadlineMs} ms`))
       )
       this.#callsInFlight.add(end)
       work(this.#control).then(value => {
-        clearTimeout(timer)
+        cancel()
         this.#callsInFlight.delete(end)
         resolve(value)
       }, end)

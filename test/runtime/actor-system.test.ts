@@ -422,6 +422,19 @@ t.test('started runs before the first receive, and stop closes once', async t =>
   t.same(order, ['started', 'tick', 'close'])
 })
 
+t.test('a pause of the whole process does not make a close late', async t => {
+  const { system, scheduler, events } = setup()
+  const closed = Promise.withResolvers<void>()
+  await system.start(id(1), async () => ({ receive: () => {}, close: async () => await closed.promise }))
+  const stopped = system.stop(id(1))
+  scheduler.now += 3_600_000
+  await scheduler.advance(30_000)
+  closed.resolve()
+  await stopped
+  await scheduler.advance(3_600_000)
+  t.same(events.map(({ kind }) => kind), ['actor-running'])
+})
+
 t.test('a restart waits for a close that is late, and somebody hears of it', async t => {
   const { system, scheduler, events } = setup({ limits: { closeMs: 50, restartFirstMs: 20 } })
   let closeEnds = (): void => {}
