@@ -46,7 +46,7 @@ export function brokerProgram (): Command {
 
 /** Commander puts its suggestion on a second line, but every failure is reported in one. */
 const usageLine = (text: string): string =>
-  `${printable(text.trim().replace(/^error: /, '').replaceAll('\n', ' '))}; use --help for usage`
+  `${printable(text.trim().replace(/^error: |\.$/g, '').replaceAll('\n', ' '))}; use --help for usage`
 
 function knownFlags (program: Command): KnownFlags {
   const all = program.commands.flatMap(command => [command, ...command.commands])

@@ -3,6 +3,7 @@ import { clientSettings, loadClient } from '../../base/config/client-config.ts'
 import { settingFlag, settings } from '../../base/config/config.ts'
 import { isClientFile } from '../../base/config/config-file.ts'
 import { asWritten, type Setting, shownValue } from '../../base/config/setting.ts'
+import { sizeBroker, thisMachine } from '../../broker/sizing.ts'
 import { type BrokerFlags, givenFlags, loadBrokerConfig } from './broker-command.ts'
 import { readConfigFile } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
@@ -48,7 +49,12 @@ function load (path: string | undefined, flags: BrokerFlags): Loaded {
   }
   const { warnings, ...loaded } = isClients
     ? { owner: 'client' as const, settings: clientSettings, ...loadClient({}, file, process.env) }
-    : { owner: 'broker' as const, settings, ...loadBrokerConfig(flags, file) }
+    : { owner: 'broker' as const, settings, ...fitted(loadBrokerConfig(flags, file)) }
   for (const warning of warnings) printNote(`ringmq: ${warning}`)
   return loaded
+}
+
+/** Some defaults depend on the threads and the memory, so this returns those that a broker would use here. */
+function fitted (loaded: ReturnType<typeof loadBrokerConfig>): typeof loaded {
+  return { ...loaded, config: sizeBroker(loaded.config, name => loaded.given.has(name), thisMachine()).config }
 }

@@ -185,3 +185,9 @@ t.test('what cannot be meant as it is written is refused with the reason', async
   t.equal(code, 0)
   t.match(stderr, /log_dir \(from \S+:1\) has no value, so its default is used\n.*discovery\.endpoints \(from \S+:3\)/)
 })
+
+t.test('show gives the default caches that a broker with these threads would use', async t => {
+  const cacheOf = async (threads: string): Promise<unknown> =>
+    (await show(t, '--threads', threads)).get('performance.write_cache_size')!.value
+  t.same([await cacheOf('2'), await cacheOf('8')], [16 << 20, 32 << 20])
+})
