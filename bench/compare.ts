@@ -46,10 +46,14 @@ function contestantsOf ({ kind, isBulk }: Group): Contestant[] {
   ]
 }
 
-async function warmUp (work: Work, turns: number): Promise<void> {
+/** Servers take turns here too. One that idled while the others warmed up would cost a tenth more in the next round. */
+async function warmUp (works: readonly Work[], turns: number): Promise<void> {
+  const cold = new Set(works)
   for (let done = 1; done <= turns + extraTurnsMax; done++) {
-    const { ranSeconds, compilingSeconds = 0 } = await work.turn()
-    if (done >= turns && compilingSeconds < compilingShareMax * ranSeconds) return
+    for (const work of cold) {
+      const { ranSeconds, compilingSeconds = 0 } = await work.turn()
+      if (done >= turns && compilingSeconds < compilingShareMax * ranSeconds) cold.delete(work)
+    }
   }
 }
 
@@ -74,7 +78,7 @@ async function runRound ({ isBulk }: Group, row: Row, works: readonly Work[], ro
 async function runRow (group: Group, row: Row, targets: Target[], outcomes: Outcome[], rounds: number): Promise<void> {
   const works: Work[] = []
   for (const target of targets) works.push(await row.open(target))
-  if (!options.smoke) { for (const work of works) await warmUp(work, group.isBulk ? 4 : 20) }
+  if (!options.smoke) await warmUp(works, group.isBulk ? 4 : 20)
   const counters = await Promise.all(targets.map(async target => await row.count?.(target)))
   for (let round = outcomes[0]!.rounds.length; round < rounds; round++) {
     const turns = await runRound(group, row, works, round)
