@@ -134,4 +134,7 @@ t.test('NothingStuck', async t => {
     undoneIn(play(ChildrenFirst, ...steps).rows, ['a'], dateMs)
   t.match(undone(flow), /row 1 is overdue/)
   t.equal(undone(flow, [move(1, RowState.buried, 0)]), undefined, 'a failed flow waits for an operator')
+  const behind = put(100, { state: RowState.schedule, due: 5000, optional: { rule: 'r', backlogMs: 6000, lastRun: 1 } })
+  t.equal(undone([behind, put(1, { due: 2 * dateMs })]), undefined, 'a backlog waits for a delayed run')
+  t.match(undone([behind]), /row 100 is overdue/, 'but not for one that has ended')
 })

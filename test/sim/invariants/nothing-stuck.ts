@@ -41,6 +41,11 @@ function problemOf (id: number, row: PlainRow, rows: Step['rows'], dateMs: numbe
   // A receipt has no rule, and is removed up to a minute after it has expired.
   if (state === RowState.schedule && (optional.isPaused === 1 || optional.rule === undefined)) return undefined
   if (state === RowState.schedule && optional.sinceMs! > dateMs + aheadMsMax) return 'is hours ahead of the clock'
+  if (state === RowState.schedule && due <= (optional.backlogMs ?? 0)) {
+    // A backlog waits for the last run, whose retry a clock that was ahead may have put minutes into the future.
+    const run = rows.get(optional.lastRun ?? 0)
+    if (run?.state === RowState.job && run.due > dateMs) return undefined
+  }
   if (state === RowState.limits || state === RowState.receipt) return undefined
   const parent = parentOf(rows, row)
   const children = row.tube === '' ? [] : childrenOf(rows, id)
