@@ -91,6 +91,8 @@ export class Load {
       logLevel: logLevel.NOTHING,
       // The default of one second would be a test of this machine's speed.
       connectionTimeout: 30_000,
+      // So would its five retries: it cannot connect while any topic, even a new internal one, has no leader yet.
+      retry: { retries: 100, maxRetryTime: 2000 },
       ...login && { ssl: login.tls, sasl: { ...login.sasl, mechanism: 'scram-sha-256' } }
     })
     await together(count, async index => {

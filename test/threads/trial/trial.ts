@@ -43,6 +43,8 @@ export async function runTrial (t: Test, rounds: readonly Round[], checkout = pr
   const [messages, jobs] = [new Ledger(), new Ledger()]
   const [live, late, workers] = [new Recipient(messages), new Recipient(messages), new Recipient(jobs)]
   for (const [index, round] of rounds.entries()) {
+    // A round that broke off has left messages in the ledgers that it never sent.
+    if (!t.passing()) break
     const { threads, hasTls, isHeavy } = round
     const name = `round ${index + 1}: ${threads} threads ${hasTls ? 'with' : 'without'} TLS`
     await t.test(name, { timeout: roundMsMax }, async t => {
