@@ -73,7 +73,9 @@ export class Gathering {
     const followersNeeded = Math.max(raft.configurations.current.voters.length >> 1, this.copiesMin - 1)
     if (rank < followersNeeded || !this.#isCurrent(raft)) return false
     if (raft.leading!.transferee !== noMember) return false
-    if (this.#appendedBytes - this.#followers[rank]!.sentBytes >= gatheringPace.bytesMax) return false
+    const newBytes = this.#appendedBytes - this.#followers[rank]!.sentBytes
+    // Without new bytes, the leader is repeating a message that was lost.
+    if (newBytes === 0 || newBytes >= gatheringPace.bytesMax) return false
     // Ticks coincide, so the messages of all the thread's partitions share one write.
     if (!this.#isTimerSet) out.tick(gatheringPace.waitMsMax, gatheringDue)
     this.#isTimerSet = true
