@@ -128,7 +128,8 @@ for (const [index, [death, isLost]] of deaths.entries()) {
     const client = await connect(t, death)
     const count = (pattern: RegExp): number => broker.log.match(pattern)?.length ?? 0
     // This request counts towards a move, and depends on no partition of the thread that dies.
-    const call = async (): Promise<unknown> => await client.call(apis.fetch, 4, { maxWaitMs: 0, topics: [] })
+    const call = async (): Promise<unknown> =>
+      await client.call(apis.fetch, 4, { maxWaitMs: 0, minBytes: 0, topics: [] })
     // A move can fail before the fatal step, on a slow machine or while the last thread is replaced.
     await until(async () => {
       const hasDied = count(/thread exited/g) > index
