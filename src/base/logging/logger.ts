@@ -5,7 +5,6 @@
 import { join } from 'node:path'
 import { isatty } from 'node:tty'
 import { type Logger as PinoLogger, pino } from 'pino'
-import type { BrokerConfig } from '../config/config.ts'
 import { logText } from './log-text.ts'
 import { LogWriter } from './log-writer.ts'
 import { type LogFileOptions, prepareLogFile, watchLogFile } from './log-file.ts'
@@ -48,7 +47,19 @@ export interface LogOutput {
 /** Drops every line. */
 export const silentLogger: Logger = pino({ level: 'silent' })
 
-export function loggerOptions (config: BrokerConfig): LoggerOptions {
+/** The broker's settings that concern its log lines. An empty path is not set. */
+interface LoggingSettings {
+  readonly logDir: string
+  readonly loggingFile: string
+  readonly loggingLevel: LogLevel
+  readonly loggingFormat: 'auto' | 'json' | 'text'
+  readonly loggingMaxBytes: number
+  readonly loggingMaxBackups: number
+  readonly loggingMaxAgeMs: number
+  readonly loggingCompress: boolean
+}
+
+export function loggerOptions (config: LoggingSettings): LoggerOptions {
   const path = config.loggingFile !== ''
     ? config.loggingFile
     : config.logDir !== ''

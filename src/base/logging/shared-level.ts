@@ -2,11 +2,9 @@
  * A log level in shared memory. When one thread changes it, the loggers of all threads follow. It is a single byte on
  * which no other data depends, so plain reads and writes suffice.
  */
-import type { BrokerConfig } from '../config/config.ts'
+const ascending = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const
 
-export type LogLevel = BrokerConfig['loggingLevel']
-
-const ascending: readonly LogLevel[] = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent']
+export type LogLevel = typeof ascending[number]
 
 export function createSharedLevel (level: LogLevel): SharedArrayBuffer {
   const memory = new SharedArrayBuffer(1)
