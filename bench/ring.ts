@@ -14,7 +14,7 @@ import {
   type MessagePort
 } from 'node:worker_threads'
 import { RingBuffer } from 'ringbuf.js'
-import { createRing, RingReader, RingWriter } from '../src/runtime/ring.ts'
+import { createRing, RingReader, RingWriter } from '../src/runtime/rings/ring.ts'
 import { benchOptions, printResults, Results, seed, summary, type Measurement, type Result } from './harness.ts'
 
 const ways = ['ring', 'ringbuf', 'postMessage'] as const

@@ -4,10 +4,10 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import { settingFlag, settingNames, settings, settingVariable } from '../src/base/config/config.ts'
-import { type Setting, withoutEffect } from '../src/base/config/setting.ts'
-import { allowedValues } from '../src/base/config/setting-value.ts'
-import { topicSettings } from '../src/base/config/topic-config.ts'
+import { settingFlag, settingNames, settings, settingVariable } from '../src/config/config.ts'
+import { type Setting, withoutEffect } from '../src/config/setting.ts'
+import { allowedValues } from '../src/config/setting-value.ts'
+import { topicSettings } from '../src/config/topic-config.ts'
 import { type Tables, withTables } from './marked-tables.ts'
 
 const page = 'docs/reference/configuration.md'

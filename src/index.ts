@@ -6,13 +6,13 @@
  */
 // The public types refer to Buffer and other Node.js types, which TypeScript 7 does not load by default.
 /// <reference types="node" preserve="true" />
-import type { ListenerEntry } from './base/config/listeners.ts'
+import type { ListenerEntry } from './config/listeners.ts'
 import { brokerNodeProblem } from './base/node-version.ts'
 import type { BoundListener, Broker, BrokerHooks } from './broker/broker.ts'
 import type { BrokerClock } from './broker/broker-clock.ts'
 import type { BrokerOptions } from './broker/broker-options.ts'
 
-export { ConfigError } from './base/config/setting.ts'
+export { ConfigError } from './config/setting.ts'
 export * from './client/index.ts'
 export type { Clock } from './base/clock.ts'
 export type { BoundListener, Broker, BrokerClock, BrokerHooks, BrokerOptions, ListenerEntry }
@@ -35,7 +35,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   if (brokerNodeProblem !== undefined) throw new Error(brokerNodeProblem)
   const [broker, { optionWarnings }] = await Promise.all([
     import('./broker/broker.ts'),
-    import('./base/config/config.ts')
+    import('./config/config.ts')
   ])
   for (const warning of optionWarnings(options)) process.emitWarning(warning, 'RingMQWarning')
   return await broker.startBroker(options, hooks)

@@ -16,6 +16,8 @@ process.chdir(join(import.meta.dirname, '..'))
  */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
   base: [],
+  domain: ['base'],
+  config: ['base', 'domain'],
   record: ['base'],
   runtime: ['base'],
   raft: ['base'],
@@ -24,18 +26,18 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   log: ['base', 'record', 'disk'],
   protocol: ['base', 'record'],
   replica: ['base', 'record', 'disk', 'log', 'raft', 'runtime'],
-  pending: ['base', 'record'],
+  pending: ['base', 'domain', 'record'],
   sasl: ['base'],
-  security: ['base', 'sasl'],
-  actors: ['base', 'record', 'log', 'raft', 'runtime', 'replica', 'pending', 'security'],
-  net: ['base', 'protocol', 'runtime', 'sasl', 'security'],
-  discovery: ['base', 'disk'],
-  monitor: ['base', 'disk'],
-  client: ['base', 'record', 'protocol', 'sasl'],
-  jobs: ['base', 'client'],
+  security: ['base', 'domain', 'config', 'sasl'],
+  actors: ['base', 'domain', 'config', 'record', 'log', 'raft', 'runtime', 'replica', 'pending', 'security'],
+  net: ['base', 'domain', 'config', 'protocol', 'runtime', 'sasl', 'security'],
+  discovery: ['base', 'domain', 'config', 'disk'],
+  monitor: ['base', 'domain', 'config', 'disk'],
+  client: ['base', 'domain', 'config', 'record', 'protocol', 'sasl'],
+  jobs: ['base', 'domain', 'config', 'client'],
   // The page runs in a browser. Of the rest it knows only `pageMayImport`.
   ui: [],
-  console: ['base', 'record', 'protocol', 'sasl', 'security', 'client', 'jobs']
+  console: ['base', 'domain', 'record', 'protocol', 'sasl', 'security', 'client', 'jobs']
 }
 /** What actors say to the network and hear from brokers that join, as types and constants. */
 const messageFile = /^src\/(actors\/[a-z-]+\/messages|replica\/link-messages)\.ts$/
@@ -98,8 +100,8 @@ const visitors: Readonly<Record<string, readonly string[]>> = {
  * here may be used anywhere.
  */
 const homes: Readonly<Record<string, readonly string[]>> = {
-  piscina: ['src/runtime/offload.ts'],
-  comlink: ['src/runtime/thread-control.ts'],
+  piscina: ['src/runtime/threads/offload.ts'],
+  comlink: ['src/runtime/threads/thread-control.ts'],
   '@msgpack/msgpack': ['src/base/encoding/msgpack.ts'],
   'lz4-napi': ['src/record/compression.ts'],
   snappy: ['src/record/compression.ts'],
@@ -110,11 +112,11 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'prom-client': ['src/net/http/metrics-page.ts'],
   re2js: ['src/base/text/pattern.ts'],
   croner: ['src/base/timing/cron.ts'],
-  valibot: ['src/base/config/setting.ts', 'src/console/'],
+  valibot: ['src/config/setting.ts', 'src/console/'],
   '@valibot/to-json-schema': ['src/console/api/openapi.ts'],
   '@hono/node-server': ['src/console/server.ts'],
   hono: ['src/console/'],
-  yaml: ['src/base/config/config-file.ts'],
+  yaml: ['src/config/config-file.ts'],
   preact: ['src/ui/'],
   'preact-iso': ['src/ui/main.tsx', 'src/ui/frame.tsx', 'src/ui/state/address.ts'],
   '@tanstack/virtual-core': ['src/ui/components/table.tsx'],
@@ -129,7 +131,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/disk/disk.ts',
     'src/base/package-version.ts',
     'src/disk/descriptors.ts',
-    'src/runtime/thread-times.ts',
+    'src/runtime/threads/thread-times.ts',
     'src/linux/batch-policy.ts',
     'src/linux/bulk-sockets.ts',
     'src/linux/idle-cores.ts',
@@ -137,14 +139,14 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/linux/soft-memory-limit.ts',
     'src/base/logging/log-file.ts',
     'src/base/logging/log-writer.ts',
-    'src/base/config/home-path.ts',
+    'src/config/home-path.ts',
     'src/cli/'
   ],
   'node:fs/promises': [
     'src/console/ui-files.ts',
     'src/discovery/etcd-access.ts',
     'src/monitor/post.ts',
-    'src/broker/read-security-files.ts',
+    'src/broker/security/read-security-files.ts',
     'src/disk/disk.ts',
     'src/disk/private-folder.ts',
     'src/base/logging/log-file.ts'
@@ -168,14 +170,14 @@ const homes: Readonly<Record<string, readonly string[]>> = {
     'src/base/prng.ts',
     'src/net/tls/',
     'src/net/peers/link-security.ts',
-    'src/broker/tls-identity.ts',
-    'src/broker/token-keys-watch.ts',
-    'src/broker/tls-state.ts',
-    'src/broker/tls-trust.ts',
+    'src/broker/security/tls-identity.ts',
+    'src/broker/security/token-keys-watch.ts',
+    'src/broker/security/tls-state.ts',
+    'src/broker/security/tls-trust.ts',
     'src/sasl/scram-keys.ts',
     'src/net/kafka/requests/own-token.ts',
     'src/monitor/post.ts',
-    'src/jobs/broker-tokens.ts',
+    'src/jobs/broker/broker-tokens.ts',
     'src/jobs/mysql/debounces.ts',
     'src/jobs/schedules/rows.ts',
     'src/disk/folder-lock.ts',
@@ -185,7 +187,7 @@ const homes: Readonly<Record<string, readonly string[]>> = {
   'node:worker_threads': ['src/runtime/'],
   'node:child_process': ['src/net/http/console/console-process.ts', 'src/cli/bench/scaling/'],
   'node:http': [
-    'src/broker/token-keys-watch.ts',
+    'src/broker/security/token-keys-watch.ts',
     'src/monitor/post.ts',
     'src/net/http/',
     'src/console/',
@@ -209,9 +211,9 @@ const entries = [
   'src/console/main.ts',
   'src/ui/main.tsx',
   'src/broker/reactor.ts',
-  'src/broker/scan-job.ts',
-  'src/broker/cleaner-job.ts',
-  'src/runtime/offload-entry.ts',
+  'src/broker/main/scan-job.ts',
+  'src/broker/partitions/cleaner-job.ts',
+  'src/runtime/threads/offload-entry.ts',
   'src/cli/bench/scaling/keeper.ts',
   'src/cli/bench/load-thread.ts'
 ]

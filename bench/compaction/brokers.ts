@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { RealDisk } from '../../src/disk/disk.ts'
-import { cleanedName, readCleaned } from '../../src/log/cleaned-file.ts'
+import { cleanedName, readCleaned } from '../../src/log/compaction/cleaned-file.ts'
 import { startKafka } from '../peers/kafka.ts'
 import type { Server } from '../process-stats.ts'
 import { answersKafka, dataFolder, startRingmq } from '../subjects.ts'

@@ -5,7 +5,7 @@
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import { groupsTopic } from '../../src/base/domain/internal-topics.ts'
+import { groupsTopic } from '../../src/domain/internal-topics.ts'
 import { freePort } from '../../test/ports.ts'
 import { peersRoot } from '../harness.ts'
 import { type Finished, runProgram, Server } from '../process-stats.ts'

@@ -1,6 +1,6 @@
 /** `npm run deploy:monitoring [-- BROKER.yaml]` writes the Prometheus rules and the Grafana dashboard in deploy/. */
 import { readFileSync, writeFileSync } from 'node:fs'
-import { loadConfig } from '../../src/base/config/config.ts'
+import { loadConfig } from '../../src/config/config.ts'
 import { dashboardFile } from './dashboard.ts'
 import { rulesFile } from './rules-file.ts'
 

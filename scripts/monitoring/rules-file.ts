@@ -1,6 +1,6 @@
 /** The rules file for Prometheus, from the same table as the built-in alerts. */
 import { stringify } from 'yaml'
-import type { MonitorConfig } from '../../src/base/config/monitor-settings.ts'
+import type { MonitorConfig } from '../../src/config/monitor-settings.ts'
 import { exactDuration } from '../../src/base/text/units.ts'
 import { alertRules, type Rule } from '../../src/monitor/rules.ts'
 

@@ -6,7 +6,7 @@ const messageSources = [
   'src/actors/**/*messages.ts',
   'src/replica/*-messages.ts',
   'src/net/gateway/*.ts',
-  'src/runtime/{actor,system-messages}.ts'
+  'src/runtime/{actor,actors/system-messages}.ts'
 ]
 const recordSources = ['src/actors/controller/metadata/record.ts', 'src/security/records.ts']
 

@@ -1,5 +1,5 @@
 /** Parses and formats `HOST:PORT` (IPv6 addresses in brackets), and defines the addresses of peer brokers. */
-import type { MemberId, NodeId } from './domain/ids.ts'
+import type { MemberId, NodeId } from './ids.ts'
 
 export interface HostPort {
   readonly host: string

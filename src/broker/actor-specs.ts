@@ -1,10 +1,10 @@
 /** The broker's actors: their names for the supervisor, their ids for messages, and the specs they are created from. */
-import type { ShownSetting } from '../base/config/shown-settings.ts'
+import type { ShownSetting } from '../config/shown-settings.ts'
 import type { AdvertisedListener } from '../actors/controller/messages.ts'
 import type { PartitionSpec } from '../actors/controller/partition-spec.ts'
-import type { BrokerConfig } from '../base/config/config.ts'
-import type { ListenerConfig } from '../base/config/listeners.ts'
-import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import type { ListenerConfig } from '../config/listeners.ts'
+import type { ActorId, ThreadIndex } from '../base/ids.ts'
 import type { LoggerOptions } from '../base/logging/logger.ts'
 import type { HostPort } from '../base/address.ts'
 import type { Membership } from '../discovery/membership.ts'
@@ -71,15 +71,15 @@ export interface ReactorInit {
   readonly metrics: SharedArrayBuffer
   /** See base/metrics/topic-metrics.ts. */
   readonly topicMetrics: SharedArrayBuffer
-  /** See runtime/load-board.ts. */
+  /** See runtime/threads/load-board.ts. */
   readonly loadBoard: SharedArrayBuffer
   /** The slots for compaction rounds; see cleaner-queue.ts. */
   readonly cleanerSlots: SharedArrayBuffer
   /** Limits how many threads check a password or token at a time. */
   readonly loginSlots: SharedArrayBuffer
-  /** The state of the replication throttle; see runtime/shared-buckets.ts. */
+  /** The state of the replication throttle; see runtime/threads/shared-buckets.ts. */
   readonly replicationBuckets: SharedArrayBuffer
-  /** The same for `replication_throttle`; see log/read-throttle.ts. */
+  /** The same for `replication_throttle`; see log/reading/read-throttle.ts. */
   readonly readBuckets: SharedArrayBuffer
   /** The memory that the broker may use, if it is known. */
   readonly memoryBytes?: number

@@ -1,8 +1,8 @@
 /** The wall clock of an embedded broker, which the embedding program can read and advance. */
 import { inspect } from 'node:util'
 import { type Clock, ManualClock, systemClock } from '../base/clock.ts'
-import type { BrokerConfig } from '../base/config/config.ts'
-import { ConfigError } from '../base/config/setting.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import { ConfigError } from '../config/setting.ts'
 import { parseDuration } from '../base/text/units.ts'
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
 

@@ -1,5 +1,5 @@
 /** The options of an embedded broker. Their types are derived from the table of settings. */
-import type { BrokerConfig } from '../base/config/config.ts'
+import type { BrokerConfig } from '../config/config.ts'
 
 /**
  * Every value may also be text, as in a configuration file: `'5s'`, `'1GiB'`. Unlike plain `string`, this type keeps an

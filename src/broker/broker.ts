@@ -6,9 +6,9 @@
  *  threads spawned -> modules loaded --+
  * ```
  */
-import { shownSettings } from '../base/config/shown-settings.ts'
-import { brokerConfig, type BrokerConfig } from '../base/config/config.ts'
-import { listenersOf } from '../base/config/listeners.ts'
+import { shownSettings } from '../config/shown-settings.ts'
+import { brokerConfig, type BrokerConfig } from '../config/config.ts'
+import { listenersOf } from '../config/listeners.ts'
 import { formatAddress } from '../base/address.ts'
 import { type Clock, systemClock } from '../base/clock.ts'
 import { loggerOptions, openLog, type Logger, type LoggerOptions } from '../base/logging/logger.ts'
@@ -26,16 +26,16 @@ import { findMembership } from '../discovery/find-membership.ts'
 import type { Membership } from '../discovery/membership.ts'
 import { raftAddresses } from '../discovery/newcomer.ts'
 import type { PeerCalls } from '../discovery/peer-calls.ts'
-import { watchFolder } from './folder-watch.ts'
+import { watchFolder } from './main/folder-watch.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'
 import { Descriptors } from '../disk/descriptors.ts'
-import { advertisedAddresses, type ReservedListener, reserveListeners } from './listener-ports.ts'
+import { advertisedAddresses, type ReservedListener, reserveListeners } from './main/listener-ports.ts'
 import { ConsoleProcess } from '../net/http/console/console-process.ts'
 import { newLocalSocket } from '../net/http/console/local-socket.ts'
-import { batchedSendsProblem } from './batched-sends.ts'
-import { createLoadBoard } from '../runtime/load-board.ts'
-import { movesProblem } from './moves-problem.ts'
-import { placeActors } from './place-actors.ts'
+import { batchedSendsProblem } from './reactor/batched-sends.ts'
+import { createLoadBoard } from '../runtime/threads/load-board.ts'
+import { movesProblem } from './main/moves-problem.ts'
+import { placeActors } from './main/place-actors.ts'
 import type { ReactorInit, ReactorSpec } from './actor-specs.ts'
 import {
   peerCalls,
@@ -44,19 +44,19 @@ import {
   watchSecurityFiles,
   watchSignIn,
   watchTokenKeys
-} from './main-security.ts'
+} from './security/main-security.ts'
 import type { LocalRuntime } from '../runtime/local-runtime.ts'
 import { exposureWarning } from './log-lines/exposure.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import type { MainRequest } from './main-request.ts'
-import type { SharedScans } from './shared-scans.ts'
+import type { SharedScans } from './main/shared-scans.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
-import { createSharedSlots } from '../runtime/shared-slots.ts'
-import { Supervisor } from '../runtime/supervisor.ts'
-import { createBuckets } from '../runtime/shared-buckets.ts'
+import { createSharedSlots } from '../runtime/threads/shared-slots.ts'
+import { Supervisor } from '../runtime/threads/supervisor.ts'
+import { createBuckets } from '../runtime/threads/shared-buckets.ts'
 import { sizingFields, startFields } from './log-lines/start.ts'
-import { cleanerRoundsMax, sizeBroker, type Sizing, thisMachine } from './sizing.ts'
-import { mailboxLimits } from './thread-budgets.ts'
+import { cleanerRoundsMax, sizeBroker, type Sizing, thisMachine } from './main/sizing.ts'
+import { mailboxLimits } from './reactor/thread-budgets.ts'
 
 /** Callbacks and controls for a program that runs a broker. */
 export interface BrokerHooks {
@@ -209,7 +209,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     if (request.kind === 'report-removal') {
       return request.isServing ? removal.resolve(request.reason) : hooks.onStartNews?.(request.reason)
     }
-    const { SharedScans } = await import('./shared-scans.ts')
+    const { SharedScans } = await import('./main/shared-scans.ts')
     return await (scans ??= new SharedScans(config.dataDir, threads)).run(request)
   }
   try {
@@ -357,7 +357,7 @@ async function findPlace (
   const { threads } = sizing
   const directory = config.dataDir === 'memory'
     ? undefined
-    : await (await import('./open-directory.ts')).openDirectory({
+    : await (await import('./main/open-directory.ts')).openDirectory({
       config,
       lowerSecurity,
       poolSize: poolSize(),
@@ -438,7 +438,7 @@ async function startHere (init: ReactorInit, clock: Clock): Promise<LocalRuntime
   const [{ LocalRuntime }, { reactorProgram }, { nodePorts }] = await Promise.all([
     import('../runtime/local-runtime.ts'),
     import('./reactor.ts'),
-    import('./reactor-ports.ts')
+    import('./reactor/reactor-ports.ts')
   ])
   return await LocalRuntime.start({ program: reactorProgram(context => nodePorts(context, clock)), init, edge })
 }

@@ -1,6 +1,6 @@
 /** What a reactor can ask of the main thread, which holds the data folder and starts and stops the broker. */
 import type { TicketName } from '../log/journal/journal-format.ts'
-import type { ScanRequest } from '../log/scan.ts'
+import type { ScanRequest } from '../log/recovery/scan.ts'
 
 /** See shared-scans.ts. */
 export type SharedScan =

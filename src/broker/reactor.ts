@@ -10,20 +10,20 @@ import { jobCodecs } from '../actors/jobs/codec.ts'
 import { partitionCodecs } from '../actors/partition/codec.ts'
 import { transactionCodecs } from '../actors/transactions/codec.ts'
 import { peersCodecs } from '../replica/link-codec.ts'
-import type { BrokerConfig } from '../base/config/config.ts'
-import { defaultListenerName } from '../base/config/listener-names.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import { defaultListenerName } from '../config/listener-names.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { metricRows, MetricRow, metrics, type Metric } from '../base/metrics/metrics.ts'
 import { TopicMetrics } from '../base/metrics/topic-metrics.ts'
 import { journalLevel } from '../base/versions.ts'
-import { requestSettings } from './request-settings.ts'
+import { requestSettings } from './reactor/request-settings.ts'
 import { ThreadJournals } from '../log/journal/thread-journals.ts'
-import { readBurstMs, ReadThrottle } from '../log/read-throttle.ts'
+import { readBurstMs, ReadThrottle } from '../log/reading/read-throttle.ts'
 import { TimingWheelActor } from '../actors/timing-wheel/timing-wheel.ts'
-import { SegmentReader } from '../log/segment-reader.ts'
-import { findTimestamp } from '../log/timestamp-search.ts'
-import { brokerSecurity, ownerRights, tubeRights } from './broker-security.ts'
-import { watchLoop } from './loop-watch.ts'
+import { SegmentReader } from '../log/reading/segment-reader.ts'
+import { findTimestamp } from '../log/reading/timestamp-search.ts'
+import { brokerSecurity, ownerRights, tubeRights } from './security/broker-security.ts'
+import { watchLoop } from './reactor/loop-watch.ts'
 import type { FetchReader } from '../net/kafka/fetch-reader.ts'
 import type { JobsServer } from '../net/beanstalk/jobs-server.ts'
 import type { PreparedHandle } from '../net/client-socket.ts'
@@ -34,30 +34,30 @@ import { KafkaServer } from '../net/kafka/kafka-server.ts'
 import { ThreadLoad } from '../net/kafka/moves/thread-load.ts'
 import type { Balancer } from './balance/balancer.ts'
 import { openBalancer } from './balance/partition-moves.ts'
-import { moveOptions } from './move-options.ts'
-import { openListener } from './open-listener.ts'
-import type { OpenMonitor, openMonitor } from './open-monitor.ts'
-import type { ClientTls } from './open-tls.ts'
+import { moveOptions } from './reactor/move-options.ts'
+import { openListener } from './reactor/open-listener.ts'
+import type { OpenMonitor, openMonitor } from './reactor/open-monitor.ts'
+import type { ClientTls } from './security/open-tls.ts'
 import { LostLeaders } from './log-lines/lost-leaders.ts'
-import { PartitionFactory } from './partition-factory.ts'
+import { PartitionFactory } from './partitions/partition-factory.ts'
 import { controllerId, groupsId, peersId, type ReactorInit, type ReactorSpec } from './actor-specs.ts'
-import { ReactorLogs } from './reactor-logs.ts'
-import type { ReactorSecurity } from './reactor-security.ts'
-import type { ReactorParts } from './reactor-parts.ts'
-import { nodePorts, type ReactorPorts } from './reactor-ports.ts'
+import { ReactorLogs } from './partitions/reactor-logs.ts'
+import type { ReactorSecurity } from './security/reactor-security.ts'
+import type { ReactorParts } from './reactor/reactor-parts.ts'
+import { nodePorts, type ReactorPorts } from './reactor/reactor-ports.ts'
 import type { Actor } from '../runtime/actor.ts'
-import { type ActorContext, Unstartable } from '../runtime/cell.ts'
+import { type ActorContext, Unstartable } from '../runtime/actors/cell.ts'
 import { Credits } from '../runtime/credit.ts'
 import type { Program, RunningProgram, ThreadContext } from '../runtime/program.ts'
-import { SharedBuckets } from '../runtime/shared-buckets.ts'
+import { SharedBuckets } from '../runtime/threads/shared-buckets.ts'
 import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import type { MainRequest } from './main-request.ts'
-import { ReplicaFactory } from './replica-factory.ts'
-import { BulkWatch } from './bulk-watch.ts'
-import { CleanerQueue } from './cleaner-queue.ts'
-import { SharedSlots } from '../runtime/shared-slots.ts'
-import { Scans } from './scans.ts'
-import { creditRequests, keptOpenMax, requestMemoryBytes } from './thread-budgets.ts'
+import { ReplicaFactory } from './partitions/replica-factory.ts'
+import { BulkWatch } from './reactor/bulk-watch.ts'
+import { CleanerQueue } from './partitions/cleaner-queue.ts'
+import { SharedSlots } from '../runtime/threads/shared-slots.ts'
+import { Scans } from './partitions/scans.ts'
+import { creditRequests, keptOpenMax, requestMemoryBytes } from './reactor/thread-budgets.ts'
 import { noAudit } from '../security/audit.ts'
 
 /** The bytes that one thread's connections may have in flight to one partition. */
@@ -97,7 +97,7 @@ export function reactorProgram (
       new MetricRow(context.init.metrics, 1 + context.thread).resetGauges()
       const ports = openPorts(context)
       const isOff = context.init.config.securityMode === 'off'
-      const security = isOff ? undefined : (await import('./reactor-security.ts')).openSecurity(context, ports)
+      const security = isOff ? undefined : (await import('./security/reactor-security.ts')).openSecurity(context, ports)
       const tls = await ports.openTls?.(security?.audit ?? noAudit)
       return new Reactor(context, ports, security, tls).program(await ports.loadMonitor?.())
     }
@@ -365,7 +365,7 @@ class Reactor {
       requestMemoryBytes: memoryBytes,
       wallMs: () => this.#ports.clock.wallMs(),
       ...requestSettings(this.#context, this.#logger),
-      describeBroker: async () => await (await import('./broker-facts.ts')).brokerFacts(init, this.#ports.disk),
+      describeBroker: async () => await (await import('./reactor/broker-facts.ts')).brokerFacts(init, this.#ports.disk),
       security: brokerSecurity(init, this.#ports.securityFiles, this.#total),
       topicMetrics: this.#topicMetrics,
       partitionDirectory: (topicId, partition) => this.#logs.directory(topicId, partition)
@@ -376,7 +376,7 @@ class Reactor {
       http: this.#ports.http(
         this.#pages,
         init.consoleSocket && (async () => {
-          const { openConsole } = await import('./open-console.ts')
+          const { openConsole } = await import('./reactor/open-console.ts')
           return await openConsole({ init, ports: this.#ports, gateway, accept: this.#acceptDelegated })
         })
       ),

@@ -1,7 +1,7 @@
 /** The command line with only its `broker` command, and how a command is run and its exit code determined. */
 import { Command, CommanderError } from 'commander'
-import { isClientFile } from '../base/config/config-file.ts'
-import { settingFlag, settingNames } from '../base/config/config.ts'
+import { isClientFile } from '../config/config-file.ts'
+import { settingFlag, settingNames } from '../config/config.ts'
 import { printable } from '../base/text/printable.ts'
 import { type FileKind, type KnownFlags, normalizeArguments } from './arguments.ts'
 import { addBrokerFlags, runBroker } from './broker/broker-command.ts'

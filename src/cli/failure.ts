@@ -1,5 +1,5 @@
 /** Turns any error into an exit code and one line that says what failed, where, and what to try. */
-import { ConfigError } from '../base/config/config.ts'
+import { ConfigError } from '../config/config.ts'
 import { printable } from '../base/text/printable.ts'
 import { AccessError } from '../client/errors/access-error.ts'
 import { BrokerError, isDenial } from '../client/errors/broker-error.ts'

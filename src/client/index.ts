@@ -19,7 +19,7 @@ export type { ReleasedSlots, ReleaseSlotsOptions } from './ordered/slot-release.
 export type { Acl, AclFilter, AclOperation } from './admin/acls.ts'
 export type { AlertList, MissingPart, NewSilence } from './admin/monitor-admin.ts'
 export type { ListedAlert } from './admin/monitor-merge.ts'
-export type { Alert, Silence } from '../base/domain/alert.ts'
+export type { Alert, Silence } from '../domain/alert.ts'
 export type { Quota, QuotaChanges, QuotaEntity, QuotaName } from './admin/quotas.ts'
 export type { UserOptions, UserSummary } from './admin/security-admin.ts'
 export type { Consumer, EachOptions } from './consumer/consumer.ts'
@@ -113,7 +113,7 @@ export type {
   TransactionResult
 } from './half/transaction-producer.ts'
 export type { RingMQErrorCode } from './errors/error.ts'
-export type { ErrorName } from '../base/domain/error-code.ts'
+export type { ErrorName } from '../domain/error-code.ts'
 export type { BrokerInfo } from './cluster/cluster.ts'
 export type { GroupMember, GroupOffset, GroupSummary } from './admin/group-admin.ts'
 export type { Isolation } from './cluster/isolation.ts'

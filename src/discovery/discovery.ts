@@ -3,7 +3,7 @@
  * address registered and learns the addresses of the others. With a static list there is nothing to do.
  */
 import type { HostPort, PeerAddress } from '../base/address.ts'
-import type { BrokerConfig } from '../base/config/config.ts'
+import type { BrokerConfig } from '../config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import type { EtcdAccess } from './etcd-access.ts'
 import type { DiscoveryMetrics } from './etcd-registration.ts'

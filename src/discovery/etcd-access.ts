@@ -3,8 +3,8 @@
  * a file needs no restart.
  */
 import { readFile } from 'node:fs/promises'
-import type { BrokerConfig } from '../base/config/config.ts'
-import { securitySettings } from '../base/config/security-settings.ts'
+import type { BrokerConfig } from '../config/config.ts'
+import { securitySettings } from '../config/security-settings.ts'
 import { Secret } from '../base/secret.ts'
 
 type FileSetting = 'etcdCaFile' | 'etcdCertFile' | 'etcdKeyFile' | 'etcdPasswordFile'

@@ -10,7 +10,7 @@
  * was erased does not.
  */
 import { formatAddress, type HostPort } from '../base/address.ts'
-import type { MemberId, NodeId } from '../base/domain/ids.ts'
+import type { MemberId, NodeId } from '../base/ids.ts'
 import type { EtcdPort, Lease } from './etcd-client.ts'
 import { DiscoveryError, founderOf, type Joined } from './membership.ts'
 import { readDiscovered } from './responses.ts'

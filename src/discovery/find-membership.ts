@@ -14,7 +14,7 @@
 import type { FeatureRange } from '../actors/controller/messages.ts'
 import { formatAddress, type HostPort, parseAddress } from '../base/address.ts'
 import type { Clock } from '../base/clock.ts'
-import type { BrokerConfig } from '../base/config/config.ts'
+import type { BrokerConfig } from '../config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { type RandomSource, uuidHex } from '../base/prng.ts'
 import type { DataDirectory } from '../disk/data-directory.ts'

@@ -26,7 +26,7 @@
  * discovery starts again and the same folders found the same cluster.
  */
 import { formatAddress, type HostPort, parseAddress } from '../base/address.ts'
-import type { MemberId, NodeId } from '../base/domain/ids.ts'
+import type { MemberId, NodeId } from '../base/ids.ts'
 import { readDiscovered } from './responses.ts'
 import { DiscoveryError, foundedBy, type FoundingBroker, type Joined, mixUp } from './membership.ts'
 import { askToJoin, type Newcomer, reasonOf } from './newcomer.ts'

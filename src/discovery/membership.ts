@@ -1,6 +1,6 @@
 /** The result of discovery: the broker's ids, its cluster, and the addresses of the other members. */
 import { type Founder, type HostPort, parseAddress, type PeerAddress } from '../base/address.ts'
-import type { MemberId, NodeId } from '../base/domain/ids.ts'
+import type { MemberId, NodeId } from '../base/ids.ts'
 import type { DirectoryIdentity } from '../disk/data-directory.ts'
 import type { Discovered } from './peer-calls.ts'
 

@@ -1,9 +1,9 @@
 /** A broker that belongs to no cluster yet: its identity, its dependencies, and its join request. */
 import { hostname } from 'node:os'
 import { formatAddress, type HostPort, isWildcard, parseAddress } from '../base/address.ts'
-import type { BrokerConfig } from '../base/config/config.ts'
+import type { BrokerConfig } from '../config/config.ts'
 import type { Logger } from '../base/logging/logger.ts'
-import type { MemberId, NodeId } from '../base/domain/ids.ts'
+import type { MemberId, NodeId } from '../base/ids.ts'
 import { readJoinResponse } from './responses.ts'
 import { DiscoveryError, type Joined, sortedEndpoints } from './membership.ts'
 import type { Discovered, JoinRequest, PeerCalls } from './peer-calls.ts'

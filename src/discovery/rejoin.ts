@@ -5,7 +5,7 @@
  * The response returns on the same connection, and a known data folder gets its old ids.
  */
 import { formatAddress, type HostPort, parseAddress, type PeerAddress } from '../base/address.ts'
-import type { BrokerConfig } from '../base/config/config.ts'
+import type { BrokerConfig } from '../config/config.ts'
 import type { EtcdAccess } from './etcd-access.ts'
 import { readDiscovered, readJoinResponse } from './responses.ts'
 import type { Membership } from './membership.ts'

@@ -3,8 +3,8 @@
  * fields are dropped.
  */
 import { type Founder, hostPattern, type PeerAddress } from '../base/address.ts'
-import { ErrorCode, errorName, isRetriable } from '../base/domain/error-code.ts'
-import type { MemberId, NodeId } from '../base/domain/ids.ts'
+import { ErrorCode, errorName, isRetriable } from '../domain/error-code.ts'
+import type { MemberId, NodeId } from '../base/ids.ts'
 import type { Discovered, JoinResponse, JoinRequest } from './peer-calls.ts'
 
 const namePattern = /^[\w.-]{1,128}$/

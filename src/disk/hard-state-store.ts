@@ -14,7 +14,7 @@
 import { join } from 'node:path'
 import { assert } from '../base/assert.ts'
 import { crc32c } from '../base/encoding/crc32c.ts'
-import type { Term } from '../base/domain/ids.ts'
+import type { Term } from '../base/ids.ts'
 import { readWhole, replaceWhole, writeAt } from './checked-file.ts'
 import { type Disk, type DiskFile, ignoreDiskFull } from './disk.ts'
 

@@ -5,9 +5,9 @@
 import type { Cluster } from '../client/cluster/cluster.ts'
 import type { Runs } from '../client/runs.ts'
 import { untilAborted } from '../client/timers.ts'
-import { storageOn } from './broker-storage.ts'
+import { storageOn } from './broker/broker-storage.ts'
 import { coreOf, JobQueue } from './job-queue.ts'
-import type { QueueCore } from './queue-core.ts'
+import type { QueueCore } from './queue/queue-core.ts'
 import { untilStopped } from './stopping.ts'
 
 export class ClientQueue {

@@ -11,10 +11,10 @@ export type { RingMQErrorCode } from '../client/errors/error.ts'
 export type { Duration, Size } from '../client/arguments.ts'
 export type { JobTick, Timing } from '../base/timing/timing.ts'
 export type { JobScheduleTiming, ScheduleTiming } from '../client/schedule-timing.ts'
-export { BrokerStorage } from './broker-storage.ts'
-export type { BrokerStorageOptions } from './broker-storage.ts'
-export type { JobToPut, PutOptions } from './arguments.ts'
-export type { Flow, FlowChild, Limits, ScheduledJob } from './feature-arguments.ts'
+export { BrokerStorage } from './broker/broker-storage.ts'
+export type { BrokerStorageOptions } from './broker/broker-storage.ts'
+export type { JobToPut, PutOptions } from './queue/arguments.ts'
+export type { Flow, FlowChild, Limits, ScheduledJob } from './queue/feature-arguments.ts'
 export type { Job } from './job.ts'
 export { JobQueue } from './job-queue.ts'
 export type {
@@ -26,19 +26,19 @@ export type {
   StopOptions,
   TouchOptions,
   UniqueJob
-} from './queue-options.ts'
+} from './queue/queue-options.ts'
 export type { ChildStatus, JobStatus, TaskChildStatus, TaskStatus, WaitForOptions } from './job-status.ts'
-export type { Json } from './json.ts'
+export type { Json } from './tasks/json.ts'
 export { MemoryStorage } from './memory/storage.ts'
 export type { MemoryStorageOptions } from './memory/storage.ts'
 export { MySQLStorage } from './mysql/storage.ts'
 export type { MySQLStorageOptions } from './mysql/storage.ts'
-export { PermanentError } from './permanent-error.ts'
+export { PermanentError } from './tasks/permanent-error.ts'
 export { RedisStorage } from './redis/storage.ts'
 export type { RedisStorageOptions } from './redis/storage.ts'
 export { SQLiteStorage } from './sqlite/storage.ts'
 export type { SQLiteStorageOptions } from './sqlite/storage.ts'
-export type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from './storage.ts'
+export type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from './storage/storage.ts'
 export type {
   AddedJob,
   Cancellation,
@@ -47,7 +47,7 @@ export type {
   ScheduleControlStorage,
   SearchPage,
   StoredSchedule
-} from './storage-control.ts'
+} from './storage/storage-control.ts'
 export type {
   ChildFailurePolicy,
   FlowStorage,
@@ -61,8 +61,15 @@ export type {
   StoredChild,
   StoredLimits,
   StoredStatus
-} from './storage-features.ts'
-export { Task } from './task.ts'
-export type { ResultSource, Serializer, TaskContext, TaskDefinition, TaskOptions, TaskRun } from './task-options.ts'
+} from './storage/storage-features.ts'
+export { Task } from './tasks/task.ts'
+export type {
+  ResultSource,
+  Serializer,
+  TaskContext,
+  TaskDefinition,
+  TaskOptions,
+  TaskRun
+} from './tasks/task-options.ts'
 
 if (nodeProblem !== undefined) throw new Error(nodeProblem)

@@ -1,5 +1,5 @@
 /** The public job queue. It validates arguments, and delegates the jobs to a storage. */
-import { searchBounds } from '../base/domain/job-search.ts'
+import { searchBounds } from '../domain/job-search.ts'
 import { invalidArgument, RingMQError, shown } from '../client/errors/error.ts'
 import type { JobScheduleTiming } from '../client/schedule-timing.ts'
 import {
@@ -15,8 +15,8 @@ import {
   newJob,
   putOptionNames,
   type PutOptions
-} from './arguments.ts'
-import { deleteById, findJob, kickById } from './by-id.ts'
+} from './queue/arguments.ts'
+import { deleteById, findJob, kickById } from './queue/by-id.ts'
 import {
   checkedContent,
   checkedProgress,
@@ -29,11 +29,11 @@ import {
   newSchedule,
   type ScheduledJob,
   storedLimits
-} from './feature-arguments.ts'
+} from './queue/feature-arguments.ts'
 import type { Job } from './job.ts'
 import type { ChildStatus, JobStatus, WaitForOptions } from './job-status.ts'
 import { MemoryStorage } from './memory/storage.ts'
-import { QueueCore } from './queue-core.ts'
+import { QueueCore } from './queue/queue-core.ts'
 import type {
   JobQueueOptions,
   ReleaseOptions,
@@ -43,13 +43,13 @@ import type {
   StopOptions,
   TouchOptions,
   UniqueJob
-} from './queue-options.ts'
-import { searchAll } from './search-step.ts'
+} from './queue/queue-options.ts'
+import { searchAll } from './storage/search-step.ts'
 import { currentHandler, untilStopped } from './stopping.ts'
-import type { JobCounts, JobState, Outcome, SeenJob } from './storage.ts'
-import type { AddedJob, StoredSchedule } from './storage-control.ts'
-import type { SeenSchedule } from './storage-features.ts'
-import { withFeature } from './support.ts'
+import type { JobCounts, JobState, Outcome, SeenJob } from './storage/storage.ts'
+import type { AddedJob, StoredSchedule } from './storage/storage-control.ts'
+import type { SeenSchedule } from './storage/storage-features.ts'
+import { withFeature } from './queue/support.ts'
 
 const cores = new WeakMap<JobQueue, QueueCore>()
 export const coreOf = (queue: JobQueue): QueueCore => cores.get(queue)!

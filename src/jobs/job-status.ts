@@ -1,8 +1,8 @@
 /** The status of a job, as programs see it. Results and progress are bytes for a queue, and values for a task. */
 import { isUtf8 } from 'node:buffer'
 import type { Duration } from '../client/arguments.ts'
-import type { Json } from './json.ts'
-import type { StatusState, StoredStatus } from './storage-features.ts'
+import type { Json } from './tasks/json.ts'
+import type { StatusState, StoredStatus } from './storage/storage-features.ts'
 
 /** The state of a job, with its result, last error or progress. */
 export interface JobStatus<Result = Buffer, Progress = Buffer> {

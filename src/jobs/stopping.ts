@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { startTimer } from '../client/timers.ts'
 import type { Job } from './job.ts'
-import type { Outcome } from './storage.ts'
+import type { Outcome } from './storage/storage.ts'
 
 /** After the timeout of a stop, workers have this long to react to their signal before their jobs are given back. */
 export const reactMsMax = 100

@@ -6,7 +6,7 @@
  * The list is stored in `leader-epochs`, a checked file of (term u32 | start offset f64) entries, which is rewritten
  * when a term is added or removed.
  */
-import type { Offset, Term } from '../base/domain/ids.ts'
+import type { Offset, Term } from '../base/ids.ts'
 import { assert } from '../base/assert.ts'
 
 export interface LeaderEpoch {

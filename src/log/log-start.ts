@@ -3,10 +3,10 @@
  * are the files below it deleted. Failed steps are retried during the log's maintenance.
  */
 import type { EffectSink } from '../base/effect.ts'
-import type { Offset } from '../base/domain/ids.ts'
+import type { Offset } from '../base/ids.ts'
 import type { LogFiles } from './log-files.ts'
 import type { LogJobs } from './log-jobs.ts'
-import type { Segment } from './segment.ts'
+import type { Segment } from './segments/segment.ts'
 
 export class LogStart {
   readonly #files: LogFiles

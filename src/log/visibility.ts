@@ -2,13 +2,13 @@
  * Knows where a log's visible batches end, which are those with messages or a transaction marker. It responds from the
  * {@link HiddenRuns} where it can, and otherwise reads the segments backwards. See docs/internals/offsets.md.
  */
-import type { Offset } from '../base/domain/ids.ts'
+import type { Offset } from '../base/ids.ts'
 import type { Disk } from '../disk/disk.ts'
 import { baseOffsetOf, isHidden, nextOffsetOf } from '../record/record-batch.ts'
 import { HiddenRuns } from './hidden-runs.ts'
-import type { RecoveredLog } from './recovery.ts'
-import { type LogReplay, walkLog } from './replay.ts'
-import type { Segment } from './segment.ts'
+import type { RecoveredLog } from './recovery/recovery.ts'
+import { type LogReplay, walkLog } from './recovery/replay.ts'
+import type { Segment } from './segments/segment.ts'
 
 /** Retention tries about once a second. After this many failures it deletes a segment that it cannot read. */
 const failedSearchesMax = 60

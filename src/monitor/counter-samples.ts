@@ -1,5 +1,5 @@
 /** Turns two readings of the threads' shared counters into rates, percentiles and sizes. */
-import type { TopicId } from '../base/domain/ids.ts'
+import type { TopicId } from '../base/ids.ts'
 import { loginOutcomes, type Metric, metricList, type MetricRow, metrics } from '../base/metrics/metrics.ts'
 import { topicMetricList, topicMetrics } from '../base/metrics/topic-metrics.ts'
 import type { Sample } from './sample.ts'

@@ -8,8 +8,8 @@
  * knows the firing alerts at once: it sends each one more time, and later its resolution. A value that a sample lacks
  * changes nothing, so an election neither resolves an alert nor starts its time again.
  */
-import type { MonitorConfig } from '../base/config/monitor-settings.ts'
-import { type Alert, type Silence, silenceOf } from '../base/domain/alert.ts'
+import type { MonitorConfig } from '../config/monitor-settings.ts'
+import { type Alert, type Silence, silenceOf } from '../domain/alert.ts'
 import { hash128 } from '../base/encoding/murmur3.ts'
 import { alertRules, type Rule } from './rules.ts'
 import type { Sample } from './sample.ts'

@@ -8,7 +8,7 @@
  * ```
  */
 import { join } from 'node:path'
-import type { Alert } from '../base/domain/alert.ts'
+import type { Alert } from '../domain/alert.ts'
 import { type Guard, integerOf, isBoolean, listOf, objectOf } from '../base/encoding/guards.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { isSeriesName } from '../base/metrics/series.ts'

@@ -8,8 +8,8 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Clock } from '../base/clock.ts'
-import type { MonitorConfig } from '../base/config/monitor-settings.ts'
-import { type Alert, silenceOf } from '../base/domain/alert.ts'
+import type { MonitorConfig } from '../config/monitor-settings.ts'
+import { type Alert, silenceOf } from '../domain/alert.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import type { HistoryRange, SeriesName } from '../base/metrics/series.ts'
 import { Evaluator, type Moment } from './evaluator.ts'

@@ -3,7 +3,7 @@ import { createHmac } from 'node:crypto'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
-import type { WebhookEntry } from '../base/config/monitor-settings.ts'
+import type { WebhookEntry } from '../config/monitor-settings.ts'
 import { decodeText } from '../base/text/text-encoding.ts'
 
 const requestMsMax = 5000

@@ -2,8 +2,8 @@
  * The alert rules. Each states its condition twice, side by side: as a check of a sample for the built-in evaluator,
  * and as PromQL over /metrics for the Prometheus rules file. Both take their thresholds from the same settings.
  */
-import type { MonitorConfig } from '../base/config/monitor-settings.ts'
-import type { RuleName } from '../base/domain/alert.ts'
+import type { MonitorConfig } from '../config/monitor-settings.ts'
+import type { RuleName } from '../domain/alert.ts'
 import { exactDuration } from '../base/text/units.ts'
 import type { Sample, Signal, Values } from './sample.ts'
 

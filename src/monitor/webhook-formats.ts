@@ -3,8 +3,8 @@
  *
  * Sources: Alertmanager's `webhook_config`, version 4; Slack's incoming webhooks and its rules for escaping text.
  */
-import type { WebhookEntry } from '../base/config/monitor-settings.ts'
-import type { Alert } from '../base/domain/alert.ts'
+import type { WebhookEntry } from '../config/monitor-settings.ts'
+import type { Alert } from '../domain/alert.ts'
 import type { Identity } from './evaluator.ts'
 
 export interface Sender extends Identity {

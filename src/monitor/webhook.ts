@@ -4,8 +4,8 @@
  */
 import { backOffMs } from '../base/back-off.ts'
 import type { Clock } from '../base/clock.ts'
-import type { MonitorConfig, WebhookEntry } from '../base/config/monitor-settings.ts'
-import type { Alert } from '../base/domain/alert.ts'
+import type { MonitorConfig, WebhookEntry } from '../config/monitor-settings.ts'
+import type { Alert } from '../domain/alert.ts'
 import type { Logger } from '../base/logging/logger.ts'
 import { fingerprintOf } from './evaluator.ts'
 import { post } from './post.ts'

@@ -1,5 +1,5 @@
 /**
- * Parses the headers of conditional delivery (see base/domain/conditions.ts), and maps them to a row's columns.
+ * Parses the headers of conditional delivery (see domain/conditions.ts), and maps them to a row's columns.
  *
  * | message | state | columns |
  * |---|---|---|
@@ -10,13 +10,8 @@
  *
  * In a column, 0 means absent. The priority and the delay after a release are therefore stored plus one.
  */
-import { AppendProblem } from '../base/domain/append-problem.ts'
-import {
-  conditionHeaders,
-  defaultMessagePriority,
-  messagePriorityMax,
-  SignalAction
-} from '../base/domain/conditions.ts'
+import { AppendProblem } from '../domain/append-problem.ts'
+import { conditionHeaders, defaultMessagePriority, messagePriorityMax, SignalAction } from '../domain/conditions.ts'
 import { bodyHeadBytes, finishBody } from './body.ts'
 import type { Columns, EntryWriter } from './entries.ts'
 import type { Header } from './header.ts'

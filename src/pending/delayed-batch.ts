@@ -10,8 +10,8 @@
  * A record that cancels or releases at once gives a signal in the entries. It also remains, without that header,
  * unless its value is null.
  */
-import { AppendProblem } from '../base/domain/append-problem.ts'
-import { SignalAction } from '../base/domain/conditions.ts'
+import { AppendProblem } from '../domain/append-problem.ts'
+import { SignalAction } from '../domain/conditions.ts'
 import { baseTimestampOf, recordCountOf } from '../record/record-batch.ts'
 import { frameKept, next, RecordParts, varint } from '../record/record-parts.ts'
 import { RecordError } from '../record/records.ts'

@@ -9,7 +9,7 @@
  * ```
  * This is only a cache: whatever is missing here is read from the log.
  */
-import type { Offset } from '../base/domain/ids.ts'
+import type { Offset } from '../base/ids.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../record/hidden-batch.ts'
 import { batchHeaderBytes, isControl, lastOffsetDeltaOf, stamp } from '../record/record-batch.ts'
 import { isEntry, isJoined, withoutBodies } from './entries.ts'

@@ -9,7 +9,7 @@
  * `GROUP/TRANSACTION` is the idempotency key of the message's row. A transaction can therefore be prepared only once
  * per partition, and listings show its name.
  */
-import { AppendProblem } from '../base/domain/append-problem.ts'
+import { AppendProblem } from '../domain/append-problem.ts'
 import type { Header } from './header.ts'
 import { RowState } from './rows.ts'
 import { isSchedule, type Terms } from './schedule.ts'

@@ -46,7 +46,7 @@ const numberTags = {
   keepFailedMs: 32,
   /** 1 if a tube's rate is a sliding window. */
   isStrict: 33,
-  /** How much of a reserved job's TTR has passed, see actors/jobs/inherited-reservations.ts. */
+  /** How much of a reserved job's TTR has passed, see actors/jobs/queue/inherited-reservations.ts. */
   usedTtrMs: 39
 } as const
 
@@ -65,9 +65,9 @@ const textTags = {
   /** The trace context of a job's producer. */
   trace: 35,
   debounceId: 36,
-  /** How much of its rate a tube has used, see actors/jobs/limiter.ts. */
+  /** How much of its rate a tube has used, see actors/jobs/limits/limiter.ts. */
   usage: 37,
-  /** The sender, tube and debounce id of a put, see actors/jobs/receipts.ts. */
+  /** The sender, tube and debounce id of a put, see actors/jobs/queue/receipts.ts. */
   mark: 38,
   /** The client that has set a schedule, see actors/pending/schedules/owners.ts. */
   owner: 45

@@ -12,8 +12,8 @@
  * {@link Conditions} reads the other names that begin with `ringmq-delay` or `ringmq-deliver`. It rejects unknown ones,
  * because a message with a misspelt header would otherwise be delivered at once.
  */
-import { delayLevels } from '../base/domain/delay-levels.ts'
-import { AppendProblem } from '../base/domain/append-problem.ts'
+import { delayLevels } from '../domain/delay-levels.ts'
+import { AppendProblem } from '../domain/append-problem.ts'
 import { parseDuration, timeMsMin } from '../base/text/units.ts'
 import { Conditions } from './conditions.ts'
 import type { Header } from './header.ts'

@@ -13,7 +13,7 @@
  *  put in a transaction    creates `open` rows; a commit marker gives them their states, an abort marker removes them
  * ```
  */
-import { PendingStatus } from '../base/domain/pending-status.ts'
+import { PendingStatus } from '../domain/pending-status.ts'
 import { ControlType } from '../record/control-types.ts'
 import { isGap } from '../record/gap-batch.ts'
 import { controlTypeOf, hiddenTypeOf, hiddenValueAt } from '../record/hidden-batch.ts'

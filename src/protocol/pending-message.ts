@@ -23,7 +23,7 @@ export const messagesRequest = {
   })
 }
 
-/** Describes a pending message. `state` is a `PendingStatus`; see base/domain/pending-status.ts. */
+/** Describes a pending message. `state` is a `PendingStatus`; see domain/pending-status.ts. */
 export const pendingMessage = {
   errorCode: int16().or(0),
   offset: int64().or(-1),

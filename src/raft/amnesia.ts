@@ -34,7 +34,7 @@
  *
  * See docs/internals/raft.md, "Voters with amnesia".
  */
-import type { MemberId } from '../base/domain/ids.ts'
+import type { MemberId } from '../base/ids.ts'
 import { type Configuration, hasQuorum, votersOnly } from './configuration.ts'
 import { isLonger, type LogEnd } from './log-end.ts'
 

@@ -3,7 +3,7 @@
  * current, even after the election has timed out and a new pre-vote has begun, because votes arrive late when disks are
  * slow.
  */
-import type { MemberId, Term } from '../base/domain/ids.ts'
+import type { MemberId, Term } from '../base/ids.ts'
 import { type Configuration, hasQuorum, isVoter, membersOf } from './configuration.ts'
 import type { PreVoted, Voted } from './messages.ts'
 import type { Member } from './member.ts'

@@ -2,7 +2,7 @@
  * The members of a Raft group and their quorum. While `outgoing` is not empty the group is in joint consensus, and
  * every decision needs a majority of both sets of voters.
  */
-import type { MemberId } from '../base/domain/ids.ts'
+import type { MemberId } from '../base/ids.ts'
 
 export interface Configuration {
   readonly voters: readonly MemberId[]

@@ -2,7 +2,7 @@
  * The configurations in a group's log. The newest takes effect as soon as it is appended, committed or not. If it is
  * truncated, the previous one applies again, so the newest committed configuration and all later ones are kept.
  */
-import type { Offset } from '../base/domain/ids.ts'
+import type { Offset } from '../base/ids.ts'
 import { assert } from '../base/assert.ts'
 import type { Configuration } from './configuration.ts'
 

@@ -7,7 +7,7 @@
  *  | committed | acknowledged  | acknowledged once durable | older leader's; may be truncated |
  * ```
  */
-import type { Offset, Term } from '../base/domain/ids.ts'
+import type { Offset, Term } from '../base/ids.ts'
 import type { AppendEntries, Heartbeat, ResetLog } from './messages.ts'
 import type { Member } from './member.ts'
 import { noMember } from './configuration.ts'

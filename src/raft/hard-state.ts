@@ -2,7 +2,7 @@
  * The state that a member must persist: its term and its vote in that term. Outgoing messages wait here until both are
  * on disk.
  */
-import type { MemberId, Term } from '../base/domain/ids.ts'
+import type { MemberId, Term } from '../base/ids.ts'
 import type { RaftMessage } from './messages.ts'
 import type { RaftPort } from './ports.ts'
 

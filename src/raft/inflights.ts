@@ -3,7 +3,7 @@
  * bounded memory.
  */
 import { assert } from '../base/assert.ts'
-import type { Offset } from '../base/domain/ids.ts'
+import type { Offset } from '../base/ids.ts'
 
 /** The upper bound of the configurable message limit, which must be a power of two. */
 const messagesMax = 256

@@ -1,5 +1,5 @@
 /** The end of a log, as elections compare it: the later last term wins, and length breaks ties (Raft paper, 5.4.1). */
-import type { Offset, Term } from '../base/domain/ids.ts'
+import type { Offset, Term } from '../base/ids.ts'
 
 export interface LogEnd {
   /** The term of the last entry; 0 if there is none. */

@@ -1,5 +1,5 @@
 /** The state and actions of a member that its roles share. {@link Raft} implements and documents them. */
-import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
+import type { MemberId, Offset, Term } from '../base/ids.ts'
 import type { RaftMessage } from './messages.ts'
 import type { RaftOptions } from './options.ts'
 

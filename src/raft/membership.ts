@@ -18,7 +18,7 @@
  *
  * Source: Ongaro 2014, section 4.3; the raft-dev note on single-server changes of 2015.
  */
-import type { MemberId, Offset } from '../base/domain/ids.ts'
+import type { MemberId, Offset } from '../base/ids.ts'
 import { type Configuration, isJoint, noMember } from './configuration.ts'
 import type { Member } from './member.ts'
 import type { Progress } from './progress.ts'

@@ -2,7 +2,7 @@
  * The messages between the members of a Raft group. Any message may be lost, duplicated, delayed or reordered, so the
  * receiver judges it by `term` and by its own log. Offsets are Raft indexes, and ends are exclusive.
  */
-import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
+import type { MemberId, Offset, Term } from '../base/ids.ts'
 
 interface Between {
   readonly from: MemberId

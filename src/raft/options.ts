@@ -1,5 +1,5 @@
 /** The options of one member of a Raft group. */
-import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
+import type { MemberId, Offset, Term } from '../base/ids.ts'
 import type { Configurations } from './configurations.ts'
 import type { RaftLog, RaftPort } from './ports.ts'
 

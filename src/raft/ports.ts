@@ -1,5 +1,5 @@
 /** The interfaces that the Raft state machine needs from its host: a view of the log, and a port for its effects. */
-import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
+import type { MemberId, Offset, Term } from '../base/ids.ts'
 import type { Configuration } from './configuration.ts'
 import type { Edition, RaftMessage } from './messages.ts'
 

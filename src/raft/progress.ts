@@ -11,7 +11,7 @@
  * - `replicate`: the leader pipelines appends, within the limits of {@link Inflights}.
  * - `reset`: the leader has told the follower to reset its log to an offset that the leader's log still has.
  */
-import type { MemberId, Offset } from '../base/domain/ids.ts'
+import type { MemberId, Offset } from '../base/ids.ts'
 import { Inflights } from './inflights.ts'
 import type { RaftLimits } from './options.ts'
 

@@ -1,6 +1,6 @@
 /** Computes the committed offset from the durable ends of the voters. */
 import { assert } from '../base/assert.ts'
-import type { MemberId, Offset } from '../base/domain/ids.ts'
+import type { MemberId, Offset } from '../base/ids.ts'
 import { type Configuration, isJoint } from './configuration.ts'
 
 /**

@@ -20,7 +20,7 @@
  * consensus 4.3, campaigns of removed members 4.2.2).
  */
 import { assert } from '../base/assert.ts'
-import type { MemberId, Offset, Term } from '../base/domain/ids.ts'
+import type { MemberId, Offset, Term } from '../base/ids.ts'
 import { Candidacy } from './candidacy.ts'
 import { isJoint, isOnlyVoter, isVoter, membersOf, noMember } from './configuration.ts'
 import type { Configurations } from './configurations.ts'

@@ -23,7 +23,7 @@
  */
 import { assert } from '../base/assert.ts'
 import { copyBytes } from '../base/copy-bytes.ts'
-import type { RaftGroupKey, MemberId, Offset, Term } from '../base/domain/ids.ts'
+import type { RaftGroupKey, MemberId, Offset, Term } from '../base/ids.ts'
 import type { AppendEntries, Edition, RaftMessage } from './messages.ts'
 
 const Code = {

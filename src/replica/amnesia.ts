@@ -4,7 +4,7 @@
  */
 import { assert } from '../base/assert.ts'
 import type { Effect, Message } from '../base/effect.ts'
-import type { Offset } from '../base/domain/ids.ts'
+import type { Offset } from '../base/ids.ts'
 import type { AmnesiaOver, LogDiverged } from './amnesia-notes.ts'
 import type { Outbox } from '../runtime/actor.ts'
 

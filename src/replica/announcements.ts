@@ -1,5 +1,5 @@
 /** Reports a leader and the state of its group to the controller, once per term and after every change. */
-import type { ActorId, MemberId, PartitionIndex, TopicId } from '../base/domain/ids.ts'
+import type { ActorId, MemberId, PartitionIndex, TopicId } from '../base/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { Replica } from './replica.ts'
 import type { LeaderElected } from './placement-messages.ts'

@@ -2,7 +2,7 @@
  * Reports damaged batches, which a leader finds in its own files and a follower in the leader's messages. A leader also
  * tries to transfer leadership to another replica.
  */
-import type { MemberId, Offset } from '../base/domain/ids.ts'
+import type { MemberId, Offset } from '../base/ids.ts'
 import type { AppendEntries } from '../raft/messages.ts'
 import type { Raft } from '../raft/raft.ts'
 import { readsBetweenTries, UnreadableData } from './unreadable-data.ts'

@@ -15,9 +15,9 @@
  * `purgeTo`, it discards its log. This never happens to an intact member, because `purgeTo` advances only over offsets
  * that all members hold.
  */
-import type { Offset, Term } from '../base/domain/ids.ts'
+import type { Offset, Term } from '../base/ids.ts'
 import type { EffectSink } from '../base/effect.ts'
-import { type Cleaned, neverCleaned } from '../log/cleaned-file.ts'
+import { type Cleaned, neverCleaned } from '../log/compaction/cleaned-file.ts'
 import type { Log } from '../log/log.ts'
 import type { Edition } from '../raft/messages.ts'
 

@@ -2,11 +2,11 @@
  * Handles the batches of `append-entries` messages: reads them from disk for a follower, and joins and validates those
  * that arrive from another broker before they are used.
  */
-import type { Offset, Term } from '../base/domain/ids.ts'
+import type { Offset, Term } from '../base/ids.ts'
 import type { ReadPlan } from '../log/log.ts'
-import type { ReadThrottle, ThrottledRead } from '../log/read-throttle.ts'
-import type { SegmentReader } from '../log/segment-reader.ts'
-import { stalePosition } from '../log/stale-plans.ts'
+import type { ReadThrottle, ThrottledRead } from '../log/reading/read-throttle.ts'
+import type { SegmentReader } from '../log/reading/segment-reader.ts'
+import { stalePosition } from '../log/reading/stale-plans.ts'
 import type { AppendEntries } from '../raft/messages.ts'
 import { isGap, trimGap } from '../record/gap-batch.ts'
 import {

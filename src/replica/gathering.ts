@@ -10,7 +10,7 @@
  * Raft sees only a message that leaves later, so safety does not depend on anything here. If the quickest follower
  * slows down or dies, the other overtakes it with its next message, and the two change places.
  */
-import type { MemberId, Offset } from '../base/domain/ids.ts'
+import type { MemberId, Offset } from '../base/ids.ts'
 import type { Message } from '../base/effect.ts'
 import { isJoint, noMember } from '../raft/configuration.ts'
 import type { Raft } from '../raft/raft.ts'

@@ -12,7 +12,7 @@ import {
   writeRaftMessage
 } from '../raft/wire.ts'
 import type { MessageCodec } from '../runtime/codec.ts'
-import type { Memory } from '../runtime/ring.ts'
+import type { Memory } from '../runtime/rings/ring.ts'
 import type { RaftIn, RaftMessage, RaftOut } from './link-messages.ts'
 
 const raftIn: MessageCodec<RaftIn> = {

@@ -1,6 +1,6 @@
 /** The messages to and from the peer links. Each thread has one links actor, which connects it to the other brokers. */
 import type { Message } from '../base/effect.ts'
-import type { ActorId, RaftGroupKey, MemberId, NodeId, TopicId } from '../base/domain/ids.ts'
+import type { ActorId, RaftGroupKey, MemberId, NodeId, TopicId } from '../base/ids.ts'
 import type { RaftMessage } from '../raft/messages.ts'
 import type { Reply, Request } from '../runtime/actor.ts'
 

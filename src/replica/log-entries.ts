@@ -3,7 +3,7 @@
  * entries wait here, and may still be truncated.
  */
 import { assert } from '../base/assert.ts'
-import type { Offset } from '../base/domain/ids.ts'
+import type { Offset } from '../base/ids.ts'
 import { decode, encode } from '../base/encoding/msgpack.ts'
 import { batchHeaderBytes, isControl, nextOffsetOf, recordCountOf } from '../record/record-batch.ts'
 import { readRecords } from '../record/records.ts'

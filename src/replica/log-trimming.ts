@@ -9,7 +9,7 @@
  * A log can be quiet and far larger than its state after a burst, after weeks of light use, when the state has shrunk,
  * or when an earlier version left a large segment.
  */
-import type { Offset } from '../base/domain/ids.ts'
+import type { Offset } from '../base/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { Replica } from './replica.ts'
 

@@ -1,5 +1,5 @@
 /** The dependencies, settings and callbacks of a replica. */
-import type { ActorId, RaftGroupKey, MemberId } from '../base/domain/ids.ts'
+import type { ActorId, RaftGroupKey, MemberId } from '../base/ids.ts'
 import type { RandomSource } from '../base/prng.ts'
 import type { Log } from '../log/log.ts'
 import type { RaftLimits, RaftTiming } from '../raft/options.ts'

@@ -26,7 +26,7 @@
  * {@link PlacedOwner.advanced}.
  */
 import type { Message } from '../base/effect.ts'
-import type { MemberId } from '../base/domain/ids.ts'
+import type { MemberId } from '../base/ids.ts'
 import type { Actor, Outbox, Request } from '../runtime/actor.ts'
 import { Announcements, type AnnouncementsOptions } from './announcements.ts'
 import { HeldRequests } from './held-requests.ts'

@@ -3,7 +3,7 @@
  * desired leader and its actual leader.
  */
 import type { Message } from '../base/effect.ts'
-import type { ActorId, MemberId, PartitionIndex, Term, TopicId } from '../base/domain/ids.ts'
+import type { ActorId, MemberId, PartitionIndex, Term, TopicId } from '../base/ids.ts'
 
 /**
  * From a starting replica to its broker's controller. The assignment that the replica was created with may be obsolete,

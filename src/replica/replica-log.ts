@@ -1,5 +1,5 @@
 /** A partition's log as Raft sees it. */
-import type { Offset, Term } from '../base/domain/ids.ts'
+import type { Offset, Term } from '../base/ids.ts'
 import type { Log } from '../log/log.ts'
 import type { Entries, RaftLog } from '../raft/ports.ts'
 

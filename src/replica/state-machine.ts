@@ -13,7 +13,7 @@
  */
 import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
-import type { Offset, Term } from '../base/domain/ids.ts'
+import type { Offset, Term } from '../base/ids.ts'
 import { encodeInPlace } from '../base/encoding/msgpack.ts'
 import type { LogEvent } from '../log/log.ts'
 import { logStartBatch } from '../record/control-record.ts'

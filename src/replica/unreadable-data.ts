@@ -8,7 +8,7 @@
  * - Leadership returns from a replica that has used its copy. The data is gone, or has a new name.
  * - Leadership returns to a replica that cannot replay its log. It has seen another leader stay, so it searches again.
  */
-import type { MemberId } from '../base/domain/ids.ts'
+import type { MemberId } from '../base/ids.ts'
 import { noMember } from '../raft/configuration.ts'
 import type { Raft } from '../raft/raft.ts'
 

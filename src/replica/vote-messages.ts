@@ -1,6 +1,6 @@
 /** The requests and replies of the actor that stores Raft terms and votes. */
 import type { Reply, Request } from '../runtime/actor.ts'
-import type { RaftGroupKey, MemberId, Term } from '../base/domain/ids.ts'
+import type { RaftGroupKey, MemberId, Term } from '../base/ids.ts'
 
 /** Requests a group's last durable term and vote. The reply is {@link VoteRead}. */
 export interface ReadVote extends Request {

@@ -3,7 +3,7 @@
  * until a request succeeds.
  */
 import type { Message } from '../base/effect.ts'
-import type { ActorId, RaftGroupKey, MemberId, Term } from '../base/domain/ids.ts'
+import type { ActorId, RaftGroupKey, MemberId, Term } from '../base/ids.ts'
 import type { Outbox } from '../runtime/actor.ts'
 import type { ReadVote, SaveVote, VoteSaved } from './vote-messages.ts'
 

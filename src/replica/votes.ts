@@ -7,7 +7,7 @@
  * kept.
  */
 import type { Message, Post } from '../base/effect.ts'
-import type { ActorId, RaftGroupKey, MemberId, Term, TopicId } from '../base/domain/ids.ts'
+import type { ActorId, RaftGroupKey, MemberId, Term, TopicId } from '../base/ids.ts'
 import { isDiskFull } from '../disk/disk.ts'
 import type { HardStateStore } from '../disk/hard-state-store.ts'
 import { noMember } from '../raft/configuration.ts'

@@ -4,7 +4,7 @@
  * the outbox, and their results return as messages.
  */
 import type { Effect, EffectSink, Message } from '../base/effect.ts'
-import type { ActorId } from '../base/domain/ids.ts'
+import type { ActorId } from '../base/ids.ts'
 
 export { type Message }
 

@@ -5,7 +5,7 @@
 import { assert } from '../base/assert.ts'
 import type { Message } from '../base/effect.ts'
 import { decode, encode } from '../base/encoding/msgpack.ts'
-import type { Memory } from './ring.ts'
+import type { Memory } from './rings/ring.ts'
 
 export const messagePackCode = 0
 /** Higher codes are reserved for the runtime. */

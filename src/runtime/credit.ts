@@ -10,7 +10,7 @@
  * deadlocks, because a waiter holds no credit.
  */
 import { assert } from '../base/assert.ts'
-import type { ActorId } from '../base/domain/ids.ts'
+import type { ActorId } from '../base/ids.ts'
 
 export interface CreditLimits {
   /** The maximum number of requests in flight from this network actor to one target. */

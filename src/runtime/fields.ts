@@ -1,6 +1,6 @@
 /** Helpers for the codecs of messages that contain strings and lists. */
 import { readText, writeText } from '../base/text/short-text.ts'
-import type { Memory } from './ring.ts'
+import type { Memory } from './rings/ring.ts'
 
 /** Returns the number of bytes that {@link Fields.putText} writes. */
 export const textBytes = (text: string | null): number => 4 + (text === null ? 0 : Buffer.byteLength(text))

@@ -1,13 +1,13 @@
 /** Runs a program and all its actors on this thread, without workers, for embedding, tests and simulation. */
-import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
-import { ActorSystem } from './actor-system.ts'
-import { ActorNames } from './actor-names.ts'
+import type { ActorId, ThreadIndex } from '../base/ids.ts'
+import { ActorSystem } from './actors/actor-system.ts'
+import { ActorNames } from './actors/actor-names.ts'
 import { Codecs } from './codec.ts'
-import { actorsMax, createPlacement, Placement } from './placement.ts'
+import { actorsMax, createPlacement, Placement } from './actors/placement.ts'
 import type { ActorSpec, Placer, Program, RunningProgram } from './program.ts'
-import { nodeScheduler, type Scheduler } from './scheduler.ts'
-import type { SystemLimits } from './system-options.ts'
-import { factoryOf } from './serve-thread.ts'
+import { nodeScheduler, type Scheduler } from './actors/scheduler.ts'
+import type { SystemLimits } from './actors/system-options.ts'
+import { factoryOf } from './threads/serve-thread.ts'
 
 export interface LocalRuntimeOptions<Init> {
   readonly program: Program<Init>

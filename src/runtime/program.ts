@@ -3,10 +3,10 @@
  * the broker, which knows them all.
  */
 import type { MessagePort } from 'node:worker_threads'
-import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
+import type { ActorId, ThreadIndex } from '../base/ids.ts'
 import type { Actor } from './actor.ts'
-import type { ActorSystem } from './actor-system.ts'
-import type { ActorContext } from './cell.ts'
+import type { ActorSystem } from './actors/actor-system.ts'
+import type { ActorContext } from './actors/cell.ts'
 import type { MessageCodec } from './codec.ts'
 import type { RuntimeEvent } from './runtime-event.ts'
 

@@ -1,5 +1,5 @@
 /** The notable events of actors and threads. They are the only source of the runtime's log lines and counters. */
-import type { ActorId, ThreadIndex } from '../base/domain/ids.ts'
+import type { ActorId, ThreadIndex } from '../base/ids.ts'
 
 export type RuntimeEvent =
   { readonly kind: 'actor-running', readonly actor: ActorId, readonly attempt: number } |

@@ -8,7 +8,7 @@ import {
   Permission,
   ResourceType,
   wildcard
-} from '../base/domain/acl.ts'
+} from '../domain/acl.ts'
 import { aclKey, nameLengthMax } from './tables.ts'
 
 /** Returns why this ACL cannot be stored, or undefined if it can. */

@@ -2,7 +2,7 @@
  * The interface through which a thread reports security events. No method throws or waits, and every method is cheap
  * enough for events that a client can cause at any rate. Callers must not pass secrets.
  */
-import type { ListenerConfig } from '../base/config/listeners.ts'
+import type { ListenerConfig } from '../config/listeners.ts'
 import type { Caller } from './caller.ts'
 
 /** The client that caused an event. */

@@ -1,5 +1,5 @@
 /** The changes that clients request, which the active controller turns into records. */
-import type { Acl, AclFilter } from '../base/domain/acl.ts'
+import type { Acl, AclFilter } from '../domain/acl.ts'
 import type { QuotaEntity, QuotaValues } from './quota.ts'
 import type { CredentialRemoved, CredentialSet } from './records.ts'
 

@@ -2,8 +2,8 @@
  * Recognizes a certificate subject that was copied from a tool with another spelling, such as `CN = a, O = b`.
  * Principals are compared as texts, so an ACL or a quota for it would never apply.
  */
-import type { ListenerConfig } from '../base/config/listeners.ts'
-import { subjectRules } from '../base/config/subject-rules.ts'
+import type { ListenerConfig } from '../config/listeners.ts'
+import { subjectRules } from '../config/subject-rules.ts'
 import { principalOf } from './caller.ts'
 import { nameLengthMax } from './tables.ts'
 

@@ -3,7 +3,7 @@ import { GuardedDate } from '../../src/actors/timing-wheel/guarded-date.ts'
 import type { WheelDue } from '../../src/actors/timing-wheel/messages.ts'
 import { TimingWheelActor } from '../../src/actors/timing-wheel/timing-wheel.ts'
 import type { Message } from '../../src/base/effect.ts'
-import type { ActorId } from '../../src/base/domain/ids.ts'
+import type { ActorId } from '../../src/base/ids.ts'
 import type { Outbox } from '../../src/runtime/actor.ts'
 
 type Told = [owner: number, items: number[]]

@@ -2,7 +2,7 @@
  * The brokers of the ageing test, in the simulator's virtual time and without faults. Each method returns when it is
  * done.
  */
-import type { BrokerConfig } from '../../src/base/config/config.ts'
+import type { BrokerConfig } from '../../src/config/config.ts'
 import { ClientNetwork } from '../sim/client-network.ts'
 import { PeerNetwork } from '../sim/peer-network.ts'
 import { SimBroker } from '../sim/sim-broker.ts'

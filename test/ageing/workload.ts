@@ -2,7 +2,7 @@
  * What the users of the ageing test do. Each round uses every feature that leaves state behind, with names that are
  * never used again: producers, groups, transactional ids, tubes, keys, schedules and topics.
  */
-import { jobsTopic } from '../../src/base/domain/internal-topics.ts'
+import { jobsTopic } from '../../src/domain/internal-topics.ts'
 import { addPartitionsToTxn } from '../../src/protocol/apis/add-partitions-to-txn.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'
 import { delayedProduce } from '../../src/protocol/apis/delayed-produce.ts'

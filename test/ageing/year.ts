@@ -1,7 +1,7 @@
 /** Takes brokers through a year, and measures what they hold at the end of each week. */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import type { BrokerConfig } from '../../src/base/config/config.ts'
+import type { BrokerConfig } from '../../src/config/config.ts'
 import type { Trace } from '../sim/trace.ts'
 import { Machines, type StartCost } from './machines.ts'
 import { weekMs, Workload } from './workload.ts'

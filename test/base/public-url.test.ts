@@ -1,6 +1,6 @@
 import t from 'tap'
 import { withoutPrefix } from '../../src/base/public-url.ts'
-import { brokerConfig } from '../../src/base/config/config.ts'
+import { brokerConfig } from '../../src/config/config.ts'
 
 t.test('the public URL is normalised, and sign-in needs it', async t => {
   t.equal(

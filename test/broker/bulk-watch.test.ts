@@ -1,7 +1,7 @@
 /** A thread runs under the kernel's batch policy only while it mostly stores large batches. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { BulkWatch } from '../../src/broker/bulk-watch.ts'
+import { BulkWatch } from '../../src/broker/reactor/bulk-watch.ts'
 import { openBatchPolicy } from '../../src/linux/batch-policy.ts'
 
 t.test('large batches turn the policy on at once, and a second without them turns it off', async t => {

@@ -1,7 +1,7 @@
 /** Consume, process, produce: offsets that count with the transaction in which the results are. */
 import kafkajs, { type Consumer, type Kafka } from 'kafkajs'
 import t from 'tap'
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
 import type { Broker } from '../../src/index.ts'
 import { endTxn } from '../../src/protocol/apis/end-txn.ts'
 import { findCoordinator } from '../../src/protocol/apis/find-coordinator.ts'

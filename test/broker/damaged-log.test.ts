@@ -3,22 +3,22 @@
  */
 import t, { type Test } from 'tap'
 import { type DerivedState, ReplicaState } from '../../src/replica/replica-state.ts'
-import type { ActorId, MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
+import type { ActorId, MemberId, Offset, Term } from '../../src/base/ids.ts'
 import type { GroupEntry } from '../../src/actors/groups/group-entry.ts'
 import { GroupTable } from '../../src/actors/groups/group-table.ts'
 import { PartitionState } from '../../src/actors/partition/partition-state.ts'
-import { groupsTopic, internalConfig } from '../../src/base/domain/internal-topics.ts'
+import { groupsTopic, internalConfig } from '../../src/domain/internal-topics.ts'
 import { encode } from '../../src/base/encoding/msgpack.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { LogEntries } from '../../src/replica/log-entries.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
-import { noteRestart, removeAllSegments } from '../../src/log/log-restart.ts'
-import { segmentPath } from '../../src/log/segment.ts'
+import { noteRestart, removeAllSegments } from '../../src/log/recovery/log-restart.ts'
+import { segmentPath } from '../../src/log/segments/segment.ts'
 import { createMetrics } from '../../src/base/metrics/metrics.ts'
-import { PartitionFactory, type PartitionFactoryOptions } from '../../src/broker/partition-factory.ts'
+import { PartitionFactory, type PartitionFactoryOptions } from '../../src/broker/partitions/partition-factory.ts'
 import { votersOnly } from '../../src/raft/configuration.ts'
-import { ReactorLogs, type ReactorLogsOptions } from '../../src/broker/reactor-logs.ts'
+import { ReactorLogs, type ReactorLogsOptions } from '../../src/broker/partitions/reactor-logs.ts'
 import type { PartitionSpec } from '../../src/actors/controller/partition-spec.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { batchOf, LogHost } from '../log/kit.ts'
@@ -81,7 +81,7 @@ async function made (
     clock: { monotonicMs: () => 0, wallMs: () => 0 },
     logs,
     schedules: async () => (await import('../../src/actors/pending/schedules/schedules.ts')).Schedules,
-    coordinators: async () => await import('../../src/broker/coordinator-shards.ts'),
+    coordinators: async () => await import('../../src/broker/partitions/coordinator-shards.ts'),
     metrics: { add: () => {}, set: () => {} },
     logger: { ...quiet, error: (_fields: unknown, text: string) => told.push(text) },
     replicas: {

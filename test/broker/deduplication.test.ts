@@ -1,6 +1,6 @@
 /** Topics with `ringmq.dedup` in a broker that runs, and clients that read on behind what was left out. */
 import t from 'tap'
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
 import { startBroker } from '../../src/index.ts'
 import { buildBatch, type RecordInput } from '../../src/record/records.ts'
 import type { Sample } from '../clients/client.ts'

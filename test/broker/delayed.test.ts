@@ -2,7 +2,7 @@
  * Delayed messages at the protocol's level, in a broker that runs: what comes when, and what becomes of what was put.
  */
 import t from 'tap'
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
 import { startBroker } from '../../src/index.ts'
 import { delayedReschedule } from '../../src/protocol/apis/delayed-reschedule.ts'
 import { describeLogDirs } from '../../src/protocol/apis/describe-log-dirs.ts'

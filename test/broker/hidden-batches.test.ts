@@ -1,6 +1,6 @@
 /** How clients see a log that ends in hidden batches, such as delayed messages that are not due yet. */
 import t from 'tap'
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { until } from '../until.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'

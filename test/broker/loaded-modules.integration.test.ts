@@ -15,7 +15,7 @@ const security = new RegExp([
   '/src/net/(tls-socket|kafka/security-routes|peers/link-security|beanstalk/(admission|command-rights))\\.ts',
   '/src/net/gateway/(rights|security-cache|quotas|throttle)\\.ts',
   '/src/security/(authorizer|audit-log|audit-findings|quota-buckets)\\.ts',
-  '/src/broker/(reactor-security|open-(tls|logins|audit)|security-files-watch|token-keys-watch)\\.ts'
+  '/src/broker/security/(reactor-security|open-(tls|logins|audit)|security-files-watch|token-keys-watch)\\.ts'
 ].join('|'))
 
 t.test('a standalone broker with security off', async t => {

@@ -1,11 +1,11 @@
 /** All job clients of a broker may be on one thread, so its limits must not depend on the number of threads. */
 import t from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
-import { brokerConfig } from '../../src/base/config/config.ts'
+import { brokerConfig } from '../../src/config/config.ts'
 import { silentLogger } from '../../src/base/logging/logger.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import type { ReactorInit } from '../../src/broker/actor-specs.ts'
-import { openJobs } from '../../src/broker/open-jobs.ts'
+import { openJobs } from '../../src/broker/reactor/open-jobs.ts'
 import { nodeSockets } from '../../src/net/client-socket.ts'
 import { NetworkKit } from '../net/network-kit.ts'
 

@@ -1,5 +1,5 @@
 /** Helpers for the common requests of tests at the protocol level. */
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
 import type { ResponseToRead } from '../../src/protocol/api.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'
 import { deleteTopics } from '../../src/protocol/apis/delete-topics.ts'

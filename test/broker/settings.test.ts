@@ -1,9 +1,9 @@
 /** Settings of topics and brokers: what they change, and what clients are told of them. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
-import { brokerConfig } from '../../src/base/config/config.ts'
-import { groupsTopic, internalConfig } from '../../src/base/domain/internal-topics.ts'
-import { logConfig, partitionConfig } from '../../src/broker/partition-config.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
+import { brokerConfig } from '../../src/config/config.ts'
+import { groupsTopic, internalConfig } from '../../src/domain/internal-topics.ts'
+import { logConfig, partitionConfig } from '../../src/broker/partitions/partition-config.ts'
 import type { ResponseToRead } from '../../src/protocol/api.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'
 import { describeConfigs } from '../../src/protocol/apis/describe-configs.ts'

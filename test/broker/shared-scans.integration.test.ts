@@ -1,6 +1,6 @@
 import { globSync, rmSync } from 'node:fs'
 import t from 'tap'
-import { SharedScans } from '../../src/broker/shared-scans.ts'
+import { SharedScans } from '../../src/broker/main/shared-scans.ts'
 import { openBroker, openClient, temporaryFolder } from './kit.ts'
 import { append, batchOf, createTopic, readAll, whenLed } from './requests.ts'
 

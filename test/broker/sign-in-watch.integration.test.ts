@@ -1,6 +1,6 @@
 import { rm, writeFile } from 'node:fs/promises'
 import t from 'tap'
-import { SignInWatch } from '../../src/broker/sign-in-watch.ts'
+import { SignInWatch } from '../../src/broker/security/sign-in-watch.ts'
 import { IdentityProvider, newChallenge } from '../../src/net/http/console/identity-provider.ts'
 import { SecurityFiles } from '../../src/security/security-files.ts'
 import { runHere } from '../cli/in-process.ts'

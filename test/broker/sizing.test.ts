@@ -1,14 +1,14 @@
 /** How threads, caches, heaps and each thread's budgets follow the machine. */
 import t from 'tap'
-import { brokerConfig, type SettingName } from '../../src/base/config/config.ts'
-import { type Machine, sizeBroker, type Sizing, thisMachine } from '../../src/broker/sizing.ts'
+import { brokerConfig, type SettingName } from '../../src/config/config.ts'
+import { type Machine, sizeBroker, type Sizing, thisMachine } from '../../src/broker/main/sizing.ts'
 import {
   creditRequests,
   jobHeapBytes,
   keptOpenMax,
   mailboxLimits,
   peerAssemblyBytes
-} from '../../src/broker/thread-budgets.ts'
+} from '../../src/broker/reactor/thread-budgets.ts'
 import { diskQuotas } from '../../src/disk/disk.ts'
 import { isSoftMemoryLimit } from '../../src/linux/soft-memory-limit.ts'
 

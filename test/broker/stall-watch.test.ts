@@ -1,7 +1,7 @@
 /** When the job queue or a coordinator counts as stalled. */
 import t from 'tap'
 import { silentLogger } from '../../src/base/logging/logger.ts'
-import { loadBytesPerCheck, type Service, stalledChecksMin, StallWatch } from '../../src/broker/stall-watch.ts'
+import { loadBytesPerCheck, type Service, stalledChecksMin, StallWatch } from '../../src/broker/reactor/stall-watch.ts'
 
 interface Facts {
   role: string

@@ -1,6 +1,6 @@
 /** Tests the topic settings that make the leader rewrite batches: log-append timestamps, and no compression. */
 import t from 'tap'
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
 import { messagesIn } from '../../src/client/reader/topic-reader.ts'
 import { Codec, compress } from '../../src/record/compression.ts'
 import {

@@ -1,9 +1,9 @@
 /** The codec of a topic: what the broker stores of what a producer sends, and what new topics begin with. */
 import { Consumer, MessagesStreamModes, Producer, stringDeserializers, stringSerializers } from '@platformatic/kafka'
 import t from 'tap'
-import { brokerConfig } from '../../src/base/config/config.ts'
+import { brokerConfig } from '../../src/config/config.ts'
 import { seededRandom } from '../../src/base/prng.ts'
-import { batchCompressor, compressionDefaults } from '../../src/broker/topic-compression.ts'
+import { batchCompressor, compressionDefaults } from '../../src/broker/reactor/topic-compression.ts'
 import { describeConfigs } from '../../src/protocol/apis/describe-configs.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import {

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { ConfigError } from '../../src/base/config/config.ts'
+import { ConfigError } from '../../src/config/config.ts'
 import { CliError, describeFailure, exitCode } from '../../src/cli/failure.ts'
 import { BrokerError } from '../../src/client/errors/broker-error.ts'
 import { ConnectionError } from '../../src/client/errors/connection-error.ts'

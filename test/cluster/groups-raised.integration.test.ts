@@ -3,7 +3,7 @@
  * no offset is lost.
  */
 import t from 'tap'
-import { groupsTopic } from '../../src/base/domain/internal-topics.ts'
+import { groupsTopic } from '../../src/domain/internal-topics.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { Cluster } from './cluster.ts'
 import { ClusterClient } from './cluster-client.ts'

@@ -2,7 +2,7 @@
  * A reader of one partition that goes on through everything, from the leader or from any broker, and now and then goes
  * back on purpose. Also asks where the partition ends.
  */
-import { ErrorCode, errorName, isRetriable } from '../../src/base/domain/error-code.ts'
+import { ErrorCode, errorName, isRetriable } from '../../src/domain/error-code.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import { fetch } from '../../src/protocol/apis/fetch.ts'
 import {

@@ -5,7 +5,7 @@
  */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { cleanedName } from '../../src/log/cleaned-file.ts'
+import { cleanedName } from '../../src/log/compaction/cleaned-file.ts'
 import {
   baseOffsetOf,
   batchBytesOf,

@@ -1,6 +1,6 @@
 /** A broker of a cluster that is told to stop does not leave its clients behind. */
 import t from 'tap'
-import { ErrorCode, errorName } from '../../src/base/domain/error-code.ts'
+import { ErrorCode, errorName } from '../../src/domain/error-code.ts'
 import { metadata } from '../../src/protocol/apis/metadata.ts'
 import { temporaryFolder } from '../broker/kit.ts'
 import { RawClient } from '../broker/raw-client.ts'

@@ -4,7 +4,7 @@
  * version of the protocol and one more feature level, so that both are always seen to change.
  */
 import t from 'tap'
-import { errorName } from '../../src/base/domain/error-code.ts'
+import { errorName } from '../../src/domain/error-code.ts'
 import { featureRange, levelFeature, protocolRange } from '../../src/base/versions.ts'
 import { apiVersions } from '../../src/protocol/apis/api-versions.ts'
 import { electLeaders } from '../../src/protocol/apis/elect-leaders.ts'

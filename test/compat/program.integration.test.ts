@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import t from 'tap'
-import { brokerConfig, loadConfig, type SettingName } from '../../src/base/config/config.ts'
+import { brokerConfig, loadConfig, type SettingName } from '../../src/config/config.ts'
 import { type Broker, type BrokerOptions, ConfigError, startBroker } from '../../src/index.ts'
 import { ringmq, startRingmq } from '../cli/kit.ts'
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { parse, parseAllDocuments } from 'yaml'
 import { runProgram } from '../../bench/process-stats.ts'
-import { loadConfig } from '../../src/base/config/config.ts'
+import { loadConfig } from '../../src/config/config.ts'
 import { version } from '../../src/base/package-version.ts'
 import { chart, needs, run } from './tools.ts'
 

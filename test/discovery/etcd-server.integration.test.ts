@@ -1,6 +1,6 @@
 /** Discovery with a real etcd: its JSON gateway, expiring leases, restarts and hangs. */
 import t from 'tap'
-import { brokerConfig } from '../../src/base/config/config.ts'
+import { brokerConfig } from '../../src/config/config.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { openDiscovery } from '../../src/discovery/discovery.ts'
 import { EtcdClient } from '../../src/discovery/etcd-client.ts'

@@ -3,8 +3,8 @@
  */
 import t from 'tap'
 import { formatAddress, parseAddress } from '../../src/base/address.ts'
-import { brokerConfig, ConfigError } from '../../src/base/config/config.ts'
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { brokerConfig, ConfigError } from '../../src/config/config.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
 import { silentLogger } from '../../src/base/logging/logger.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { readDiscovered, readJoinResponse, readJoinRequest } from '../../src/discovery/responses.ts'
@@ -14,7 +14,7 @@ import { raftAddresses } from '../../src/discovery/newcomer.ts'
 import type { PeerCalls } from '../../src/discovery/peer-calls.ts'
 import { readChecked } from '../../src/disk/checked-file.ts'
 import { DataDirectory } from '../../src/disk/data-directory.ts'
-import type { MemberId, NodeId } from '../../src/base/domain/ids.ts'
+import type { MemberId, NodeId } from '../../src/base/ids.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 
 // A busy machine is no failure.

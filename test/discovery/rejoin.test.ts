@@ -1,8 +1,8 @@
 /** A restarted member tells its cluster its current address. */
 import t from 'tap'
-import { brokerConfig } from '../../src/base/config/config.ts'
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
-import type { MemberId, NodeId } from '../../src/base/domain/ids.ts'
+import { brokerConfig } from '../../src/config/config.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
+import type { MemberId, NodeId } from '../../src/base/ids.ts'
 import { type CameBack, comeBack } from '../../src/discovery/rejoin.ts'
 import { discoveredOf } from '../../src/discovery/membership.ts'
 

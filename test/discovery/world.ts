@@ -4,9 +4,9 @@
  * cluster's controller.
  */
 import { formatAddress, type HostPort, parseAddress } from '../../src/base/address.ts'
-import { brokerConfig, type BrokerConfig } from '../../src/base/config/config.ts'
+import { brokerConfig, type BrokerConfig } from '../../src/config/config.ts'
 import type { Logger } from '../../src/base/logging/logger.ts'
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
 import { decode, encode } from '../../src/base/encoding/msgpack.ts'
 import { seededRandom, type RandomSource } from '../../src/base/prng.ts'
 import { readJoinRequest } from '../../src/discovery/responses.ts'

@@ -2,7 +2,7 @@
 import t from 'tap'
 import fs from 'node:fs'
 import { join } from 'node:path'
-import type { Offset, Term } from '../../src/base/domain/ids.ts'
+import type { Offset, Term } from '../../src/base/ids.ts'
 import { RealDisk } from '../../src/disk/disk.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { FaultyDisk } from './faulty-disk.ts'

@@ -1,6 +1,6 @@
 /** Tests how a start treats terms and votes that the previous process had not made durable, or that are damaged. */
 import t from 'tap'
-import type { Term } from '../../src/base/domain/ids.ts'
+import type { Term } from '../../src/base/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { replaceWhole } from '../../src/disk/checked-file.ts'
 import { HardStateStore, readVotedGroups } from '../../src/disk/hard-state-store.ts'

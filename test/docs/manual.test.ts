@@ -2,9 +2,9 @@
 import { globSync, readFileSync } from 'node:fs'
 import { type Command, CommanderError } from 'commander'
 import t from 'tap'
-import { loadClient } from '../../src/base/config/client-config.ts'
-import { isClientFile } from '../../src/base/config/config-file.ts'
-import { loadConfig } from '../../src/base/config/config.ts'
+import { loadClient } from '../../src/config/client-config.ts'
+import { isClientFile } from '../../src/config/config-file.ts'
+import { loadConfig } from '../../src/config/config.ts'
 import { buildProgram } from '../../src/cli/program.ts'
 import { blocksOf, pages, root, textOf, transcriptOf } from './pages.ts'
 

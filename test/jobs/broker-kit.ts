@@ -1,7 +1,7 @@
 /** Starts a broker in this process for the conformance tests, so that they can move its time. */
 import type { Test } from 'tap'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
-import { BrokerStorage } from '../../src/jobs/broker-storage.ts'
+import { BrokerStorage } from '../../src/jobs/broker/broker-storage.ts'
 import { openBroker } from '../broker/kit.ts'
 import { until } from '../until.ts'
 import type { FeatureSubject } from './features/kit.ts'

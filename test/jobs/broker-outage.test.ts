@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import { clusterAt } from '../../src/client/cluster/cluster-options.ts'
 import { Cluster } from '../../src/client/cluster/cluster.ts'
-import { BrokerStorage, storageOn } from '../../src/jobs/broker-storage.ts'
+import { BrokerStorage, storageOn } from '../../src/jobs/broker/broker-storage.ts'
 import { JobQueue } from '../../src/jobs/job-queue.ts'
 import { openProxiedBroker, type OutageProxy } from '../client/outage-kit.ts'
 import { until } from '../until.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { CallRounds } from '../../src/jobs/call-rounds.ts'
+import { CallRounds } from '../../src/jobs/storage/call-rounds.ts'
 import { blockEventLoop } from '../client/outage-kit.ts'
 
 /** Calls that say when they begin and end. */

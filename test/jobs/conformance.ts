@@ -11,7 +11,7 @@ import {
   type Outcome,
   type StoredJob,
   sweepJobsMax
-} from '../../src/jobs/storage.ts'
+} from '../../src/jobs/storage/storage.ts'
 import fc from '../properties.ts'
 import { claim, newJob } from './kit.ts'
 import { anyCommand, Model } from './reference-storage.ts'

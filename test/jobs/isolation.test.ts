@@ -1,6 +1,6 @@
 /** The limits of isolating a suspect. What tasks do with it is in task.test.ts. */
 import t from 'tap'
-import { Isolation } from '../../src/jobs/isolation.ts'
+import { Isolation } from '../../src/jobs/tasks/isolation.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
 const never = new AbortController().signal

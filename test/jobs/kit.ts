@@ -1,6 +1,6 @@
 /** Helpers that the storage tests share. */
-import type { JobStorage, StoredJob } from '../../src/jobs/storage.ts'
-import type { NewFlowJob } from '../../src/jobs/storage-features.ts'
+import type { JobStorage, StoredJob } from '../../src/jobs/storage/storage.ts'
+import type { NewFlowJob } from '../../src/jobs/storage/storage-features.ts'
 
 export const newJob = (topic: string, more: Partial<NewFlowJob> = {}): NewFlowJob => ({
   topic,

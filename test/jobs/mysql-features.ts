@@ -1,7 +1,7 @@
 /** Tests results, flows and schedules on a MariaDB that the caller has started. */
 import type { Test } from 'tap'
 import { timingOf } from '../../src/client/schedule-timing.ts'
-import { resultsBytesMax, resultsMax } from '../../src/jobs/bounds.ts'
+import { resultsBytesMax, resultsMax } from '../../src/jobs/storage/bounds.ts'
 import { MySQLConnection } from '../../src/jobs/mysql/connection.ts'
 import { MySQLStorage } from '../../src/jobs/mysql/storage.ts'
 import { now } from '../../src/jobs/mysql/tables.ts'

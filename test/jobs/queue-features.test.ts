@@ -1,6 +1,6 @@
 /** Results, flows, limits and schedules as programs use them, on the storage in memory. */
 import t from 'tap'
-import { newSchedule } from '../../src/jobs/feature-arguments.ts'
+import { newSchedule } from '../../src/jobs/queue/feature-arguments.ts'
 import {
   type Flow,
   type FlowChild,

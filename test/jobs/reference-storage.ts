@@ -1,5 +1,5 @@
 /** A minimal reference storage, against which random calls on the real storages are compared. */
-import type { JobState, JobStorage, Outcome } from '../../src/jobs/storage.ts'
+import type { JobState, JobStorage, Outcome } from '../../src/jobs/storage/storage.ts'
 import fc from '../properties.ts'
 import { claim, newJob } from './kit.ts'
 

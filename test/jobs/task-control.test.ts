@@ -11,7 +11,7 @@ import {
   type TaskContext,
   type TaskRun
 } from '../../src/jobs/index.ts'
-import { TurnBatch } from '../../src/jobs/turn-batch.ts'
+import { TurnBatch } from '../../src/jobs/queue/turn-batch.ts'
 import { NamedTask } from '../compat/0727fdaa/task-types.ts'
 import { until } from '../until.ts'
 import { VirtualClock } from './virtual-clock.ts'

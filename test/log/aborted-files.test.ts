@@ -1,8 +1,8 @@
 /** The `.aborted` files of closed segments: writing, loading, loss, damage and removal. */
 import t from 'tap'
-import type { Offset } from '../../src/base/domain/ids.ts'
-import { BlockPool } from '../../src/log/block-pool.ts'
-import { SegmentReader } from '../../src/log/segment-reader.ts'
+import type { Offset } from '../../src/base/ids.ts'
+import { BlockPool } from '../../src/log/writing/block-pool.ts'
+import { SegmentReader } from '../../src/log/reading/segment-reader.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { markerBatch } from '../../src/record/transaction-marker.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'

@@ -1,10 +1,10 @@
 /** Readers of committed messages receive every committed batch below their end offset, and no aborted one. */
 import t from 'tap'
-import type { Offset } from '../../src/base/domain/ids.ts'
+import type { Offset } from '../../src/base/ids.ts'
 import type { AbortedRange } from '../../src/log/aborted-range.ts'
 import { AbortedRanges } from '../../src/log/aborted-ranges.ts'
-import { BlockPool } from '../../src/log/block-pool.ts'
-import { SegmentReader } from '../../src/log/segment-reader.ts'
+import { BlockPool } from '../../src/log/writing/block-pool.ts'
+import { SegmentReader } from '../../src/log/reading/segment-reader.ts'
 import { ControlType } from '../../src/record/control-types.ts'
 import { frameHidden, hiddenValueStart } from '../../src/record/hidden-batch.ts'
 import { leaderEpochOf } from '../../src/record/record-batch.ts'

@@ -1,9 +1,9 @@
 /** Builds random logs of keyed records, runs compaction rounds on them, and says what a round must leave. */
-import type { Offset } from '../../src/base/domain/ids.ts'
+import type { Offset } from '../../src/base/ids.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import type { AbortedRange } from '../../src/log/aborted-range.ts'
-import type { Round, RoundOutcome } from '../../src/log/round.ts'
-import { SegmentReader } from '../../src/log/segment-reader.ts'
+import type { Round, RoundOutcome } from '../../src/log/compaction/round.ts'
+import { SegmentReader } from '../../src/log/reading/segment-reader.ts'
 import type { Disk } from '../../src/disk/disk.ts'
 import { type Codec, compress, decompress } from '../../src/record/compression.ts'
 import { compactionBatch, leaderChangeBatch } from '../../src/record/control-record.ts'

@@ -1,9 +1,9 @@
 /** Compares the batches gathered for followers with a plain list, and checks that lent bytes do not change. */
 import t from 'tap'
 import fc from '../properties.ts'
-import type { Offset, Term } from '../../src/base/domain/ids.ts'
-import { Appender } from '../../src/log/appender.ts'
-import { type Block, type BlockHolder, BlockPool } from '../../src/log/block-pool.ts'
+import type { Offset, Term } from '../../src/base/ids.ts'
+import { Appender } from '../../src/log/writing/appender.ts'
+import { type Block, type BlockHolder, BlockPool } from '../../src/log/writing/block-pool.ts'
 import { stamp } from '../../src/record/record-batch.ts'
 import { batchOf } from './kit.ts'
 

@@ -1,13 +1,13 @@
 /** The small structures of a log against plain models. */
 import t from 'tap'
 import fc from '../properties.ts'
-import type { Offset, Term } from '../../src/base/domain/ids.ts'
+import type { Offset, Term } from '../../src/base/ids.ts'
 import { IoQuota } from '../../src/disk/io-quota.ts'
 import { LeaderEpochs } from '../../src/log/leader-epochs.ts'
-import { OffsetIndex } from '../../src/log/offset-index.ts'
-import { expiredSegments } from '../../src/log/retention.ts'
-import { offsetName, offsetOfName, Segment } from '../../src/log/segment.ts'
-import { TimeIndex } from '../../src/log/time-index.ts'
+import { OffsetIndex } from '../../src/log/segments/offset-index.ts'
+import { expiredSegments } from '../../src/log/segments/retention.ts'
+import { offsetName, offsetOfName, Segment } from '../../src/log/segments/segment.ts'
+import { TimeIndex } from '../../src/log/segments/time-index.ts'
 
 const steps = fc.array(
   fc.record({

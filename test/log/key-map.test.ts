@@ -1,5 +1,5 @@
 import t from 'tap'
-import { KeyMap } from '../../src/log/key-map.ts'
+import { KeyMap } from '../../src/log/compaction/key-map.ts'
 
 function keyOf (text: string): [view: DataView, at: number, length: number] {
   return [new DataView(new TextEncoder().encode(`?${text}`).buffer), 1, text.length]

@@ -3,9 +3,9 @@
  */
 import { setImmediate } from 'node:timers/promises'
 import type { Effect, EffectSink, Message } from '../../src/base/effect.ts'
-import type { Offset, Term } from '../../src/base/domain/ids.ts'
+import type { Offset, Term } from '../../src/base/ids.ts'
 import { type Clock, systemClock } from '../../src/base/clock.ts'
-import { BlockPool } from '../../src/log/block-pool.ts'
+import { BlockPool } from '../../src/log/writing/block-pool.ts'
 import type { ThreadJournals } from '../../src/log/journal/thread-journals.ts'
 import {
   defaultLogConfig,
@@ -17,10 +17,10 @@ import {
   type LogReplay,
   type ReadPlan
 } from '../../src/log/log.ts'
-import type { Cleaner } from '../../src/log/round.ts'
-import type { SegmentReader } from '../../src/log/segment-reader.ts'
+import type { Cleaner } from '../../src/log/compaction/round.ts'
+import type { SegmentReader } from '../../src/log/reading/segment-reader.ts'
 import type { Disk, DiskFile } from '../../src/disk/disk.ts'
-import { type ReadLease, unpooledLease } from '../../src/log/read-buffers.ts'
+import { type ReadLease, unpooledLease } from '../../src/log/reading/read-buffers.ts'
 import { ControlType } from '../../src/record/control-types.ts'
 import { controlTypeOf, frameHidden, hiddenValueStart } from '../../src/record/hidden-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'

@@ -1,7 +1,7 @@
 /** Syncs under `interval` that complete late: after a disk failure, a truncation or a reset of the log. */
 import t from 'tap'
 import { setImmediate } from 'node:timers/promises'
-import type { Offset, Term } from '../../src/base/domain/ids.ts'
+import type { Offset, Term } from '../../src/base/ids.ts'
 import { type DiskOperation, FaultyDisk, losingAll } from '../disk/faulty-disk.ts'
 import { batchOf, LogHost } from './kit.ts'
 

@@ -1,9 +1,9 @@
 /** A lent batch is written from its sender's memory if it can be, and copied before that memory changes if not. */
 import t from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
-import type { Offset, Term } from '../../src/base/domain/ids.ts'
+import type { Offset, Term } from '../../src/base/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'
-import { BlockPool } from '../../src/log/block-pool.ts'
+import { BlockPool } from '../../src/log/writing/block-pool.ts'
 import { stamp } from '../../src/record/record-batch.ts'
 import { buildBatch } from '../../src/record/records.ts'
 import { FaultyDisk, losingAll } from '../disk/faulty-disk.ts'

@@ -1,8 +1,8 @@
 /** The zeros at the end of a busy, unsynced log must neither look like a loss nor hide one. */
 import t from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
-import type { LogLoss } from '../../src/log/log-loss.ts'
-import { segmentPath } from '../../src/log/segment.ts'
+import type { LogLoss } from '../../src/log/recovery/log-loss.ts'
+import { segmentPath } from '../../src/log/segments/segment.ts'
 import { FaultyDisk, losingAll } from '../disk/faulty-disk.ts'
 import { directory } from './compaction-kit.ts'
 import { batchOf, LogHost } from './kit.ts'

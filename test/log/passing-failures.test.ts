@@ -1,10 +1,10 @@
 /** A disk that fails for a while and then works again, and files that lack what the page cache once showed. */
 import t from 'tap'
-import type { Offset } from '../../src/base/domain/ids.ts'
+import type { Offset } from '../../src/base/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'
-import type { LogLoss } from '../../src/log/log-loss.ts'
+import type { LogLoss } from '../../src/log/recovery/log-loss.ts'
 import type { FlushMode } from '../../src/log/log.ts'
-import { segmentPath } from '../../src/log/segment.ts'
+import { segmentPath } from '../../src/log/segments/segment.ts'
 import { FaultyDisk, losingAll } from '../disk/faulty-disk.ts'
 import { directory, stored } from './compaction-kit.ts'
 import { batchOf, LogHost } from './kit.ts'

@@ -1,7 +1,7 @@
 /** Throttled reads: their byte rate, their order, and their rejection when too many are waiting. */
 import t from 'tap'
-import { readBurstMs, ReadThrottle } from '../../src/log/read-throttle.ts'
-import { createBuckets, SharedBuckets } from '../../src/runtime/shared-buckets.ts'
+import { readBurstMs, ReadThrottle } from '../../src/log/reading/read-throttle.ts'
+import { createBuckets, SharedBuckets } from '../../src/runtime/threads/shared-buckets.ts'
 import { VirtualScheduler } from '../runtime/virtual-scheduler.ts'
 
 function setUp (

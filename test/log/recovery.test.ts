@@ -1,12 +1,12 @@
 /** Recovery from the files that a crash, a failing disk or a full disk left behind. */
 import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
-import type { Offset } from '../../src/base/domain/ids.ts'
+import type { Offset } from '../../src/base/ids.ts'
 import { systemClock } from '../../src/base/clock.ts'
-import { BlockPool } from '../../src/log/block-pool.ts'
+import { BlockPool } from '../../src/log/writing/block-pool.ts'
 import { defaultLogConfig, Log, type LogConfig } from '../../src/log/log.ts'
-import { SegmentReader } from '../../src/log/segment-reader.ts'
-import { findTimestamp } from '../../src/log/timestamp-search.ts'
+import { SegmentReader } from '../../src/log/reading/segment-reader.ts'
+import { findTimestamp } from '../../src/log/reading/timestamp-search.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { batchOf, LogHost, readAll } from './kit.ts'
 

@@ -4,9 +4,9 @@
  */
 import t, { type Test } from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
-import type { Offset, Term } from '../../src/base/domain/ids.ts'
+import type { Offset, Term } from '../../src/base/ids.ts'
 import type { FlushMode, LogConfig } from '../../src/log/log.ts'
-import { SegmentReader } from '../../src/log/segment-reader.ts'
+import { SegmentReader } from '../../src/log/reading/segment-reader.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { batchOf, LogHost, readAll } from './kit.ts'
 

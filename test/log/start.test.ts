@@ -3,9 +3,9 @@
  */
 import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
-import type { Offset, Term } from '../../src/base/domain/ids.ts'
-import { SegmentReader } from '../../src/log/segment-reader.ts'
-import { findTimestamp } from '../../src/log/timestamp-search.ts'
+import type { Offset, Term } from '../../src/base/ids.ts'
+import { SegmentReader } from '../../src/log/reading/segment-reader.ts'
+import { findTimestamp } from '../../src/log/reading/timestamp-search.ts'
 import { baseOffsetOf } from '../../src/record/record-batch.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 import { batchOf, LogHost, readPlan, splitBatches } from './kit.ts'

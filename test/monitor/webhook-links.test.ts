@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Alert } from '../../src/base/domain/alert.ts'
+import type { Alert } from '../../src/domain/alert.ts'
 import { bodyOf } from '../../src/monitor/webhook-formats.ts'
 
 t.test('alerts link to the console under its public URL', async t => {

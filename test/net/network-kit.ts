@@ -2,10 +2,10 @@
 import type { Test } from 'tap'
 import { plainListener } from '../listeners.ts'
 import { partitionCodecs } from '../../src/actors/partition/codec.ts'
-import type { ListenerConfig } from '../../src/base/config/listeners.ts'
-import type { ReactorSecurity } from '../../src/broker/reactor-security.ts'
+import type { ListenerConfig } from '../../src/config/listeners.ts'
+import type { ReactorSecurity } from '../../src/broker/security/reactor-security.ts'
 import type { Message } from '../../src/base/effect.ts'
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
 import {
   type BrokerImage,
   type ClusterImage,
@@ -13,7 +13,7 @@ import {
   type PartitionImage,
   type TopicImage
 } from '../../src/actors/controller/messages.ts'
-import type { ActorId, NodeId, Term, ThreadIndex } from '../../src/base/domain/ids.ts'
+import type { ActorId, NodeId, Term, ThreadIndex } from '../../src/base/ids.ts'
 import { createMetrics, MetricRow } from '../../src/base/metrics/metrics.ts'
 import { silentLogger } from '../../src/base/logging/logger.ts'
 import type { FetchReader } from '../../src/net/kafka/fetch-reader.ts'
@@ -21,10 +21,10 @@ import { Listener } from '../../src/net/listener.ts'
 import { Gateway } from '../../src/net/gateway/gateway.ts'
 import { KafkaServer, type KafkaServerOptions } from '../../src/net/kafka/kafka-server.ts'
 import type { Actor, Outbox } from '../../src/runtime/actor.ts'
-import { ActorSystem } from '../../src/runtime/actor-system.ts'
+import { ActorSystem } from '../../src/runtime/actors/actor-system.ts'
 import { Codecs } from '../../src/runtime/codec.ts'
 import { Credits } from '../../src/runtime/credit.ts'
-import { createPlacement, Placement } from '../../src/runtime/placement.ts'
+import { createPlacement, Placement } from '../../src/runtime/actors/placement.ts'
 import type { RuntimeEvent } from '../../src/runtime/runtime-event.ts'
 import { RawClient } from '../broker/raw-client.ts'
 import { until } from '../until.ts'

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { AppendProblem } from '../../src/base/domain/append-problem.ts'
+import { AppendProblem } from '../../src/domain/append-problem.ts'
 import { isBody, writeRecord } from '../../src/pending/body.ts'
 import { DelayedBatch, mayDelay } from '../../src/pending/delayed-batch.ts'
 import { EntryCursor, EntryWriter } from '../../src/pending/entries.ts'

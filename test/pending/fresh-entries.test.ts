@@ -1,7 +1,7 @@
 /** A store that applies cached appends has the same rows as one that reads the log, whatever happens to the log. */
 import t from 'tap'
-import type { Offset } from '../../src/base/domain/ids.ts'
-import { PendingStatus } from '../../src/base/domain/pending-status.ts'
+import type { Offset } from '../../src/base/ids.ts'
+import { PendingStatus } from '../../src/domain/pending-status.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { joinedFlag } from '../../src/pending/entries.ts'
 import { FreshEntries } from '../../src/pending/fresh-entries.ts'

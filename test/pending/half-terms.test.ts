@@ -1,5 +1,5 @@
 import t from 'tap'
-import { AppendProblem } from '../../src/base/domain/append-problem.ts'
+import { AppendProblem } from '../../src/domain/append-problem.ts'
 import { Header } from '../../src/pending/header.ts'
 import { HalfTerms, producerGroupOf } from '../../src/pending/half-terms.ts'
 

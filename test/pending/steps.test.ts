@@ -1,6 +1,6 @@
 /** Steps and optional columns, in the log and in rows files. */
 import t from 'tap'
-import { PendingStatus } from '../../src/base/domain/pending-status.ts'
+import { PendingStatus } from '../../src/domain/pending-status.ts'
 import { Changed, EntryWriter, highestJobOf, joinedFlag, withoutBodies } from '../../src/pending/entries.ts'
 import { RowsReader, RowsWriter } from '../../src/pending/rows-file.ts'
 import { RowState, shrinkLimits } from '../../src/pending/rows.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { PendingStatus } from '../../src/base/domain/pending-status.ts'
+import { PendingStatus } from '../../src/domain/pending-status.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { Changed, joinedFlag, transactionFlag } from '../../src/pending/entries.ts'
 import { Outcomes } from '../../src/pending/outcomes.ts'

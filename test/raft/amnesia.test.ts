@@ -1,6 +1,6 @@
 /** Voters with amnesia during a membership change, whose configuration the others have left or no longer have. */
 import t from 'tap'
-import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset } from '../../src/base/ids.ts'
 import { isJoint, votersOnly } from '../../src/raft/configuration.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Group, type Member, textsOf } from './kit.ts'

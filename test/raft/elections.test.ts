@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import { seededRandom } from '../../src/base/prng.ts'
-import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Group, type GroupOptions, type HardState, type Member } from './kit.ts'
 

@@ -3,7 +3,7 @@
  * free space.
  */
 import t from 'tap'
-import type { MemberId, Term } from '../../src/base/domain/ids.ts'
+import type { MemberId, Term } from '../../src/base/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Group, type Member, shapeOf, textsOf } from './kit.ts'
 

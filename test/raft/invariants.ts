@@ -1,5 +1,5 @@
 /** The invariants of a group: figure 3 of the Raft paper, and the durability that an acknowledgement promises. */
-import type { MemberId } from '../../src/base/domain/ids.ts'
+import type { MemberId } from '../../src/base/ids.ts'
 import { type Configuration, hasQuorum, isVoter } from '../../src/raft/configuration.ts'
 import type { Member } from './kit.ts'
 import type { Batch } from './memory-log.ts'

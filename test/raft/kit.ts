@@ -3,7 +3,7 @@
  * decides which writes become durable and which messages arrive.
  */
 import { assert } from '../../src/base/assert.ts'
-import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
 import { type Configuration, noMember, votersOnly } from '../../src/raft/configuration.ts'
 import { type ConfigurationEntry, Configurations } from '../../src/raft/configurations.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'

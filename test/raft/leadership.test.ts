@@ -1,6 +1,6 @@
 /** Leadership transfer and ReadIndex (3.10 and 6.4 of Ongaro's thesis), sleeping groups, and voters with amnesia. */
 import t from 'tap'
-import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
 import { isJoint } from '../../src/raft/configuration.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Group, type Member } from './kit.ts'

@@ -3,7 +3,7 @@
  * consensus.
  */
 import t from 'tap'
-import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset } from '../../src/base/ids.ts'
 import { type Configuration, votersOnly } from '../../src/raft/configuration.ts'
 import { Configurations } from '../../src/raft/configurations.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'

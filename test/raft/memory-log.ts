@@ -1,6 +1,6 @@
 /** The simplest log that Raft can run on: whole batches in an array, and a mark below which they are on disk. */
 import { assert } from '../../src/base/assert.ts'
-import type { Offset, Term } from '../../src/base/domain/ids.ts'
+import type { Offset, Term } from '../../src/base/ids.ts'
 import type { Configuration } from '../../src/raft/configuration.ts'
 import type { Entries, RaftLog } from '../../src/raft/ports.ts'
 

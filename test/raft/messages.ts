@@ -1,6 +1,6 @@
 /** Sample Raft messages of every kind, for tests of codecs and transports. */
 import fc from '../properties.ts'
-import type { RaftGroupKey } from '../../src/base/domain/ids.ts'
+import type { RaftGroupKey } from '../../src/base/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 
 const member = fc.integer({ min: 1, max: 0x7fffffff })

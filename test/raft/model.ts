@@ -6,7 +6,7 @@
  * Each member state and each message is serialized and numbered, so a state of the group is a few numbers. The effect
  * of a command on a member state is computed once, however many group states contain it.
  */
-import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset } from '../../src/base/ids.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { check, type Memory, nothing, see, type Seen } from './invariants.ts'
 import { Group, type Member } from './kit.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import fc from '../properties.ts'
-import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset } from '../../src/base/ids.ts'
 import { type Configuration, hasQuorum, votersOnly } from '../../src/raft/configuration.ts'
 import { highWatermark, quorumEnd } from '../../src/raft/quorum.ts'
 

@@ -5,7 +5,7 @@
  */
 import t from 'tap'
 import { assert } from '../../src/base/assert.ts'
-import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset } from '../../src/base/ids.ts'
 import { type RandomSource, seededRandom } from '../../src/base/prng.ts'
 import { hasQuorum } from '../../src/raft/configuration.ts'
 import { testSeeds } from '../seeds.ts'

@@ -2,7 +2,7 @@
  * Log replication: sections 5.3, 5.4.2, 5.4.3, 5.5 and 7 and figures 7 and 8 of the Raft paper, and RingMQ's additions.
  */
 import t from 'tap'
-import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
 import type { AppendEntries, EntriesAppended, RaftMessage } from '../../src/raft/messages.ts'
 import { Group, type GroupOptions, shapeOf, textsOf } from './kit.ts'
 

@@ -1,6 +1,6 @@
 /** The initial states and permitted steps of the model checker. Each scenario reaches one part of Raft in few steps. */
 import { assert } from '../../src/base/assert.ts'
-import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
 import { type GroupOptions, Group, type Machine } from './kit.ts'
 import { check, type Memory, nothing, see } from './invariants.ts'
 import { makeBatch } from './memory-log.ts'

@@ -17,7 +17,7 @@
  * ```
  */
 import { assert } from '../../src/base/assert.ts'
-import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
 import type { Configuration } from '../../src/raft/configuration.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Group, type GroupOptions, type Machine, Member, type MemberOptions } from './kit.ts'

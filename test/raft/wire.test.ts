@@ -1,7 +1,7 @@
 import fc from '../properties.ts'
 import t from 'tap'
 import { peersCodecs } from '../../src/replica/link-codec.ts'
-import type { Offset, RaftGroupKey } from '../../src/base/domain/ids.ts'
+import type { Offset, RaftGroupKey } from '../../src/base/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import type { AppendEntries, RaftMessage } from '../../src/raft/messages.ts'
 import {
@@ -13,7 +13,7 @@ import {
   writeRaftMessage
 } from '../../src/raft/wire.ts'
 import { Codecs } from '../../src/runtime/codec.ts'
-import { memoryOf } from '../../src/runtime/ring.ts'
+import { memoryOf } from '../../src/runtime/rings/ring.ts'
 import { groupKeys, oneOfEachKind, raftMessages } from './messages.ts'
 
 // A busy machine is no failure.

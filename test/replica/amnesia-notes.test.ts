@@ -1,7 +1,7 @@
 /** Amnesia notes survive restarts until the log has caught up with the other replicas. */
 import t from 'tap'
 import { AmnesiaNotes } from '../../src/replica/amnesia-notes.ts'
-import { ReactorLogs, type ReactorLogsOptions } from '../../src/broker/reactor-logs.ts'
+import { ReactorLogs, type ReactorLogsOptions } from '../../src/broker/partitions/reactor-logs.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'
 

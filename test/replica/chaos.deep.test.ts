@@ -4,7 +4,7 @@
  * CHAOS_RUNS=500 sets the number of runs, and CHAOS_DEEDS=100 sets their length.
  */
 import t from 'tap'
-import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset } from '../../src/base/ids.ts'
 import { type RandomSource, seededRandom } from '../../src/base/prng.ts'
 import { testSeeds } from '../seeds.ts'
 import type { Node } from './kit.ts'

@@ -3,8 +3,8 @@
  * entries.
  */
 import t from 'tap'
-import type { MemberId } from '../../src/base/domain/ids.ts'
-import { segmentPath } from '../../src/log/segment.ts'
+import type { MemberId } from '../../src/base/ids.ts'
+import { segmentPath } from '../../src/log/segments/segment.ts'
 import type { Node } from './kit.ts'
 import { type Values, ValuesCluster } from './values.ts'
 

@@ -1,6 +1,6 @@
 /** The leader of a fast stream gathers batches for the followers that a commit does not need. */
 import t from 'tap'
-import type { MemberId } from '../../src/base/domain/ids.ts'
+import type { MemberId } from '../../src/base/ids.ts'
 import { gatheringPace } from '../../src/replica/gathering.ts'
 import { ValuesCluster } from './values.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { HeldRequests } from '../../src/replica/held-requests.ts'
-import type { ActorId } from '../../src/base/domain/ids.ts'
+import type { ActorId } from '../../src/base/ids.ts'
 
 const replyTo = 7 as ActorId
 

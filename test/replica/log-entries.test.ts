@@ -1,6 +1,6 @@
 /** Committed entries are applied, and each waiting callback is called once. */
 import t from 'tap'
-import type { MemberId, Offset, Term } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset, Term } from '../../src/base/ids.ts'
 import { decode, encode } from '../../src/base/encoding/msgpack.ts'
 import { configurationBatch } from '../../src/record/control-record.ts'
 import { stamp } from '../../src/record/record-batch.ts'

@@ -1,6 +1,6 @@
 /** Membership and leadership changes, across restarts and after retention has removed the configuration batches. */
 import t from 'tap'
-import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset } from '../../src/base/ids.ts'
 import type { Node } from './kit.ts'
 import { type Values, ValuesCluster } from './values.ts'
 

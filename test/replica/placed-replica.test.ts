@@ -1,6 +1,6 @@
 /** A state machine that is placed as a partition is: assigned, elected, asked to hand over. */
 import t from 'tap'
-import type { MemberId, PartitionIndex, TopicId } from '../../src/base/domain/ids.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../src/base/ids.ts'
 import { LogEntries } from '../../src/replica/log-entries.ts'
 import { PlacedReplica, type PlacedOwner } from '../../src/replica/placed-replica.ts'
 import type { LeaderElected } from '../../src/replica/placement-messages.ts'

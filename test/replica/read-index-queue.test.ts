@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Offset } from '../../src/base/domain/ids.ts'
+import type { Offset } from '../../src/base/ids.ts'
 import { ReadIndexQueue } from '../../src/replica/read-index-queue.ts'
 import type { Outbox } from '../../src/runtime/actor.ts'
 

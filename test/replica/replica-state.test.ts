@@ -2,7 +2,7 @@
 import t from 'tap'
 import { ReplicaState, type DerivedState } from '../../src/replica/replica-state.ts'
 import { encode } from '../../src/base/encoding/msgpack.ts'
-import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset } from '../../src/base/ids.ts'
 import type { Configuration } from '../../src/raft/configuration.ts'
 import { configurationBatch, leaderChangeBatch, logStartBatch } from '../../src/record/control-record.ts'
 import { baseOffsetOf, stamp } from '../../src/record/record-batch.ts'

@@ -1,6 +1,6 @@
 /** Three brokers' replicas of one group: they elect, replicate, fall behind, recover, and sleep. */
 import t from 'tap'
-import type { Offset } from '../../src/base/domain/ids.ts'
+import type { Offset } from '../../src/base/ids.ts'
 import { seededRandom } from '../../src/base/prng.ts'
 import { nextOffsetOf, stamp } from '../../src/record/record-batch.ts'
 import type { Node } from './kit.ts'

@@ -4,7 +4,7 @@
  */
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
-import { offsetName } from '../../src/log/segment.ts'
+import { offsetName } from '../../src/log/segments/segment.ts'
 import { LogEntries } from '../../src/replica/log-entries.ts'
 import { type StateMachine, StateMachineHost, type StateMachineOptions } from '../../src/replica/state-machine.ts'
 import type { Actor, Outbox } from '../../src/runtime/actor.ts'

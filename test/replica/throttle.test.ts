@@ -1,6 +1,6 @@
 /** A returning broker catches up at a limited rate, without delaying the replicas that are in sync. */
 import t from 'tap'
-import type { MemberId } from '../../src/base/domain/ids.ts'
+import type { MemberId } from '../../src/base/ids.ts'
 import type { Quota } from '../../src/replica/throttle.ts'
 import { ValuesCluster } from './values.ts'
 

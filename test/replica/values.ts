@@ -3,7 +3,7 @@
  * value changes.
  */
 import type { Message } from '../../src/base/effect.ts'
-import type { Offset } from '../../src/base/domain/ids.ts'
+import type { Offset } from '../../src/base/ids.ts'
 import { decode, encode } from '../../src/base/encoding/msgpack.ts'
 import type { DerivedState } from '../../src/replica/replica-state.ts'
 import type { Replica, ReplicaMessage, ReplicaOwner } from '../../src/replica/replica.ts'

@@ -1,13 +1,13 @@
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
-import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'
+import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'
 import { bytesInFlightMax } from '../../src/net/gateway/gateway.ts'
 import type { Actor, Outbox, Request } from '../../src/runtime/actor.ts'
-import { ActorSystem } from '../../src/runtime/actor-system.ts'
-import { ActorState, Placement, stateOf } from '../../src/runtime/placement.ts'
-import { RingMesh } from '../../src/runtime/ring-mesh.ts'
+import { ActorSystem } from '../../src/runtime/actors/actor-system.ts'
+import { ActorState, Placement, stateOf } from '../../src/runtime/actors/placement.ts'
+import { RingMesh } from '../../src/runtime/rings/ring-mesh.ts'
 import type { RuntimeEvent } from '../../src/runtime/runtime-event.ts'
-import type { ActorSystemOptions } from '../../src/runtime/system-options.ts'
+import type { ActorSystemOptions } from '../../src/runtime/actors/system-options.ts'
 import { VirtualScheduler } from './virtual-scheduler.ts'
 
 const id = (n: number): ActorId => n as ActorId

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
 import { Codecs, type MessageCodec } from '../../src/runtime/codec.ts'
-import { memoryOf } from '../../src/runtime/ring.ts'
+import { memoryOf } from '../../src/runtime/rings/ring.ts'
 
 interface Bulk extends Message {
   readonly kind: 'bulk'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ActorId } from '../../src/base/domain/ids.ts'
+import type { ActorId } from '../../src/base/ids.ts'
 import { Deadline, Deadlines } from '../../src/runtime/deadlines.ts'
 import type { Outbox } from '../../src/runtime/actor.ts'
 

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { Doorbell, ringDoorbell } from '../../src/runtime/doorbell.ts'
-import { createThreadWords, sleepingWord } from '../../src/runtime/thread-words.ts'
+import { Doorbell, ringDoorbell } from '../../src/runtime/rings/doorbell.ts'
+import { createThreadWords, sleepingWord } from '../../src/runtime/rings/thread-words.ts'
 
 /** Long enough that only a ring ends the wait within the test's time. */
 const waitMs = 600_000

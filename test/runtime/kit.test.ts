@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
-import type { ActorId } from '../../src/base/domain/ids.ts'
+import type { ActorId } from '../../src/base/ids.ts'
 import type { Actor, Outbox } from '../../src/runtime/actor.ts'
 import { ActorKit } from './kit.ts'
 

@@ -2,8 +2,8 @@
  * An actor alone, without threads, timers or promises: feed it one message, then compare what it put into its outbox.
  */
 import type { Effect, Message, Post } from '../../src/base/effect.ts'
-import type { ActorId } from '../../src/base/domain/ids.ts'
-import { nextTick } from '../../src/runtime/timers.ts'
+import type { ActorId } from '../../src/base/ids.ts'
+import { nextTick } from '../../src/runtime/actors/timers.ts'
 import { turnEnd, type Actor, type Outbox, type TimerId } from '../../src/runtime/actor.ts'
 
 export interface Told {

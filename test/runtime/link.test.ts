@@ -1,12 +1,12 @@
 /** Tests two actor systems with a ring in each direction. A message that is too large for the ring does no harm. */
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
-import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'
+import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'
 import type { Actor } from '../../src/runtime/actor.ts'
-import { ActorSystem } from '../../src/runtime/actor-system.ts'
-import { createPlacement, Placement } from '../../src/runtime/placement.ts'
-import { createRing } from '../../src/runtime/ring.ts'
-import { createThreadWords } from '../../src/runtime/thread-words.ts'
+import { ActorSystem } from '../../src/runtime/actors/actor-system.ts'
+import { createPlacement, Placement } from '../../src/runtime/actors/placement.ts'
+import { createRing } from '../../src/runtime/rings/ring.ts'
+import { createThreadWords } from '../../src/runtime/rings/thread-words.ts'
 import { until } from '../until.ts'
 
 t.setTimeout(600_000)

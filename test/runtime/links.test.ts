@@ -1,11 +1,11 @@
 /** Steps the links of three threads by hand, to test which threads are woken and that no frame goes unnoticed. */
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
-import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'
+import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'
 import { Codecs } from '../../src/runtime/codec.ts'
-import { Links } from '../../src/runtime/links.ts'
-import { RingMesh } from '../../src/runtime/ring-mesh.ts'
-import { sleepingWord } from '../../src/runtime/thread-words.ts'
+import { Links } from '../../src/runtime/rings/links.ts'
+import { RingMesh } from '../../src/runtime/rings/ring-mesh.ts'
+import { sleepingWord } from '../../src/runtime/rings/thread-words.ts'
 
 const limits = { messageBytesMax: 1 << 20, waitingBytesMax: 1 << 20, ringDelayTurnsMax: 3 }
 

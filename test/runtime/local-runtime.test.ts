@@ -1,8 +1,8 @@
 import t from 'tap'
 import type { Message } from '../../src/base/effect.ts'
-import type { ActorId } from '../../src/base/domain/ids.ts'
+import type { ActorId } from '../../src/base/ids.ts'
 import { LocalRuntime } from '../../src/runtime/local-runtime.ts'
-import { ActorState } from '../../src/runtime/placement.ts'
+import { ActorState } from '../../src/runtime/actors/placement.ts'
 import type { ActorSpec, Placer, Program } from '../../src/runtime/program.ts'
 import { VirtualScheduler } from './virtual-scheduler.ts'
 

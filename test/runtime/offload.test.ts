@@ -1,5 +1,5 @@
 import t from 'tap'
-import { Offload } from '../../src/runtime/offload.ts'
+import { Offload } from '../../src/runtime/threads/offload.ts'
 
 const jobs = new URL('offload-jobs.ts', import.meta.url)
 

@@ -1,7 +1,7 @@
 import fc from '../properties.ts'
 import t from 'tap'
 import { assert } from '../../src/base/assert.ts'
-import { createRing, RingReader, RingWriter } from '../../src/runtime/ring.ts'
+import { createRing, RingReader, RingWriter } from '../../src/runtime/rings/ring.ts'
 
 const capacity = 1024
 

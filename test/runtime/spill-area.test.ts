@@ -2,11 +2,11 @@
 import fc from '../properties.ts'
 import t from 'tap'
 import { assert } from '../../src/base/assert.ts'
-import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'
+import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'
 import type { Message } from '../../src/base/effect.ts'
 import { Codecs } from '../../src/runtime/codec.ts'
-import { Links } from '../../src/runtime/links.ts'
-import { meshSizesFor, RingMesh, type RingMeshOptions } from '../../src/runtime/ring-mesh.ts'
+import { Links } from '../../src/runtime/rings/links.ts'
+import { meshSizesFor, RingMesh, type RingMeshOptions } from '../../src/runtime/rings/ring-mesh.ts'
 
 const limits = { messageBytesMax: 8 << 20, waitingBytesMax: 1 << 30, ringDelayTurnsMax: 0 }
 const small = { ringBytes: 4096, spillBytes: 1 << 20 }

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { getHeapStatistics } from 'node:v8'
-import { collectStartGarbage, FirstRest } from '../../src/runtime/start-garbage.ts'
+import { collectStartGarbage, FirstRest } from '../../src/runtime/threads/start-garbage.ts'
 
 t.test('what nobody holds is collected, at once', async t => {
   // Held until the heap has been looked at with it.

@@ -1,12 +1,19 @@
 /** The runtime's small data structures against plain slow models. */
 import fc from '../properties.ts'
 import t from 'tap'
-import type { ActorId } from '../../src/base/domain/ids.ts'
-import { ActorNames } from '../../src/runtime/actor-names.ts'
-import { Asks } from '../../src/runtime/asks.ts'
+import type { ActorId } from '../../src/base/ids.ts'
+import { ActorNames } from '../../src/runtime/actors/actor-names.ts'
+import { Asks } from '../../src/runtime/actors/asks.ts'
 import { Mailbox } from '../../src/runtime/mailbox.ts'
-import { ActorState, isOlderVersion, Placement, stateOf, threadOf, versionOf } from '../../src/runtime/placement.ts'
-import { nextTick, Timers } from '../../src/runtime/timers.ts'
+import {
+  ActorState,
+  isOlderVersion,
+  Placement,
+  stateOf,
+  threadOf,
+  versionOf
+} from '../../src/runtime/actors/placement.ts'
+import { nextTick, Timers } from '../../src/runtime/actors/timers.ts'
 
 const id = (n: number): ActorId => n as ActorId
 

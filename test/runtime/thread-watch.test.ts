@@ -3,9 +3,9 @@ import { existsSync } from 'node:fs'
 import { mock } from 'node:test'
 import t from 'tap'
 import { systemClock } from '../../src/base/clock.ts'
-import { ownTaskId, type ThreadTimes, threadTimes } from '../../src/runtime/thread-times.ts'
-import { ThreadWatch } from '../../src/runtime/thread-watch.ts'
-import type { Thread } from '../../src/runtime/thread.ts'
+import { ownTaskId, type ThreadTimes, threadTimes } from '../../src/runtime/threads/thread-times.ts'
+import { ThreadWatch } from '../../src/runtime/threads/thread-watch.ts'
+import type { Thread } from '../../src/runtime/threads/thread.ts'
 
 /** Returns the seconds after which a thread without a beat is reported, with checks `gapsMs` apart in turn. */
 function secondsToReport (timesAt: (nowMs: number) => ThreadTimes | undefined, gapsMs = [1000]): number | undefined {

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { Turns } from '../../src/runtime/turns.ts'
-import type { Scheduler } from '../../src/runtime/scheduler.ts'
+import { Turns } from '../../src/runtime/actors/turns.ts'
+import type { Scheduler } from '../../src/runtime/actors/scheduler.ts'
 
 class Loop implements Scheduler {
   ms = 0

@@ -1,5 +1,5 @@
 /** ACLs and verifiers for tests. */
-import { type Acl, Operation, PatternType, Permission, ResourceType } from '../../src/base/domain/acl.ts'
+import { type Acl, Operation, PatternType, Permission, ResourceType } from '../../src/domain/acl.ts'
 import { verifierOf } from '../../src/sasl/scram-keys.ts'
 
 /** Allows alice to read the topic `orders` from anywhere, unless `fields` say otherwise. */

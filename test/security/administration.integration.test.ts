@@ -3,15 +3,8 @@ import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { metadataGroupKey } from '../../src/actors/controller/options.ts'
-import {
-  type Acl,
-  type AclFilter,
-  Operation,
-  PatternType,
-  Permission,
-  ResourceType
-} from '../../src/base/domain/acl.ts'
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { type Acl, type AclFilter, Operation, PatternType, Permission, ResourceType } from '../../src/domain/acl.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
 import type { Broker, BrokerOptions } from '../../src/index.ts'
 import type { RequestToWrite } from '../../src/protocol/api.ts'
 import { apis } from '../../src/protocol/apis.ts'

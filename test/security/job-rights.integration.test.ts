@@ -4,7 +4,7 @@
  */
 import { connect } from 'node:net'
 import t from 'tap'
-import type { Acl } from '../../src/base/domain/acl.ts'
+import type { Acl } from '../../src/domain/acl.ts'
 import { jobCommands } from '../../src/base/metrics/metrics.ts'
 import { httpRoutes } from '../../src/net/http/http-server.ts'
 import { jobRules } from '../../src/net/kafka/rights/job-rules.ts'

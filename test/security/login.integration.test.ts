@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { connect, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../src/domain/error-code.ts'
 import { type Broker, type BrokerOptions, RingMQ } from '../../src/index.ts'
 import { apis } from '../../src/protocol/apis.ts'
 import { saslMechanisms } from '../../src/sasl/mechanisms.ts'

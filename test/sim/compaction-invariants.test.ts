@@ -1,6 +1,6 @@
 /** The invariants about compaction, each shown a log that keeps it and one that does not. */
 import t from 'tap'
-import type { MemberId, Offset } from '../../src/base/domain/ids.ts'
+import type { MemberId, Offset } from '../../src/base/ids.ts'
 import type { Log } from '../../src/log/log.ts'
 import { compactionBatch } from '../../src/record/control-record.ts'
 import { gapBatch } from '../../src/record/gap-batch.ts'

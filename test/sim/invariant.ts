@@ -1,7 +1,7 @@
 /** What an invariant is: it is told what happens, and says when that must not be. */
 import type { HardState } from '../../src/disk/hard-state-store.ts'
 import type { PendingStore } from '../../src/pending/store.ts'
-import type { SystemStats } from '../../src/runtime/system-options.ts'
+import type { SystemStats } from '../../src/runtime/actors/system-options.ts'
 import type { TimedStep } from './committed-steps.ts'
 import type { TableRead } from './compaction-view.ts'
 import type { IsSound } from './invariants/leader-stays.ts'

@@ -1,9 +1,9 @@
 /** Sets the product's limits and intervals as a run's shape says. */
 import { retentionPace } from '../../src/actors/partition/maintenance.ts'
-import { groupsTopic, transactionsTopic } from '../../src/base/domain/internal-topics.ts'
+import { groupsTopic, transactionsTopic } from '../../src/domain/internal-topics.ts'
 import { featureRange } from '../../src/base/versions.ts'
 import { keptRuns } from '../../src/log/hidden-runs.ts'
-import { paddingPace } from '../../src/log/padding.ts'
+import { paddingPace } from '../../src/log/writing/padding.ts'
 import { livenessPace } from '../../src/net/peers/liveness.ts'
 import { gatheringPace } from '../../src/replica/gathering.ts'
 import { trimmingLimits } from '../../src/replica/log-trimming.ts'

@@ -1,6 +1,6 @@
 /** What the settings of replication change, seen on three brokers in virtual time and without faults. */
 import t from 'tap'
-import type { BrokerConfig } from '../../src/base/config/config.ts'
+import type { BrokerConfig } from '../../src/config/config.ts'
 import { createTopics } from '../../src/protocol/apis/create-topics.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Replica } from '../../src/replica/replica.ts'

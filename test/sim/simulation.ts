@@ -6,7 +6,7 @@
  * ```
  */
 import { metadataTopicId } from '../../src/actors/controller/options.ts'
-import { groupsTopic, internalReplicas, jobsTopic, transactionsTopic } from '../../src/base/domain/internal-topics.ts'
+import { groupsTopic, internalReplicas, jobsTopic, transactionsTopic } from '../../src/domain/internal-topics.ts'
 import { firstFeatureLevel } from '../../src/base/versions.ts'
 import { check } from '../cluster/checker.ts'
 import { skewMsOf } from './broker-clock.ts'

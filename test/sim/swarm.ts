@@ -1,7 +1,7 @@
 /** What a seed's world is like: every seed draws another shape, so that no combination stays untried. */
-import type { BrokerConfig } from '../../src/base/config/config.ts'
-import { internalTopicsLevel, jobsTopic, transactionsTopic } from '../../src/base/domain/internal-topics.ts'
-import { pendingLevel } from '../../src/base/domain/pending-level.ts'
+import type { BrokerConfig } from '../../src/config/config.ts'
+import { internalTopicsLevel, jobsTopic, transactionsTopic } from '../../src/domain/internal-topics.ts'
+import { pendingLevel } from '../../src/domain/pending-level.ts'
 import type { RandomSource } from '../../src/base/prng.ts'
 import { dedupLevel, featureRange, firstFeatureLevel } from '../../src/base/versions.ts'
 import type { CompactionShape } from './compaction-shape.ts'

@@ -4,13 +4,13 @@
  * nothing at all.
  */
 import { basename, dirname } from 'node:path'
-import type { Offset } from '../../src/base/domain/ids.ts'
+import type { Offset } from '../../src/base/ids.ts'
 import { visibleOffsetsLevel } from '../../src/base/versions.ts'
 import { Editions } from '../../src/replica/editions.ts'
 import { Replica } from '../../src/replica/replica.ts'
 import { HardStateStore } from '../../src/disk/hard-state-store.ts'
 import { Log, type LogReplay } from '../../src/log/log.ts'
-import { offsetOfName, type Segment, segmentPath } from '../../src/log/segment.ts'
+import { offsetOfName, type Segment, segmentPath } from '../../src/log/segments/segment.ts'
 import type { RaftMessage } from '../../src/raft/messages.ts'
 import { Mailbox } from '../../src/runtime/mailbox.ts'
 import { FaultyDisk } from '../disk/faulty-disk.ts'

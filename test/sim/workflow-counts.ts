@@ -1,5 +1,5 @@
 /** Counts what the committed logs show of schedules, conditions and flows, to prove that a run has exercised them. */
-import { PendingStatus } from '../../src/base/domain/pending-status.ts'
+import { PendingStatus } from '../../src/domain/pending-status.ts'
 import { RowState } from '../../src/pending/rows.ts'
 import { ControlType } from '../../src/record/control-types.ts'
 import type { TimedStep } from './committed-steps.ts'

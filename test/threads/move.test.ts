@@ -1,7 +1,7 @@
 /** An actor that moves between threads in the middle of traffic: order is kept and nothing is lost. */
 import t from 'tap'
-import type { ThreadIndex } from '../../src/base/domain/ids.ts'
-import { Supervisor } from '../../src/runtime/supervisor.ts'
+import type { ThreadIndex } from '../../src/base/ids.ts'
+import { Supervisor } from '../../src/runtime/threads/supervisor.ts'
 import { reached, type FloodSpec, type SinkSpec, type StreamSpec } from './program.ts'
 
 const thread = (n: number): ThreadIndex => n as ThreadIndex

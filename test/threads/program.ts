@@ -3,7 +3,7 @@
  * far they are.
  */
 import type { Message } from '../../src/base/effect.ts'
-import type { ActorId } from '../../src/base/domain/ids.ts'
+import type { ActorId } from '../../src/base/ids.ts'
 import { seededRandom, type RandomSource } from '../../src/base/prng.ts'
 import type { Actor, Outbox, Reply, Request } from '../../src/runtime/actor.ts'
 import type { MessageCodec } from '../../src/runtime/codec.ts'

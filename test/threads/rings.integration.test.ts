@@ -1,7 +1,7 @@
 /** Real threads, small rings, much traffic: everything arrives once, whole and in order, and nobody is left asleep. */
 import t, { type Test } from 'tap'
-import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'
-import { Supervisor, type SupervisorOptions } from '../../src/runtime/supervisor.ts'
+import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'
+import { Supervisor, type SupervisorOptions } from '../../src/runtime/threads/supervisor.ts'
 import { reached, type FloodSpec } from './program.ts'
 
 const thread = (n: number): ThreadIndex => n as ThreadIndex

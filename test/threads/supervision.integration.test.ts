@@ -1,9 +1,9 @@
 /** Threads and actors that break: the others keep answering, and what broke comes back. */
 import { EventEmitter, once } from 'node:events'
 import t, { type Test } from 'tap'
-import type { ActorId, ThreadIndex } from '../../src/base/domain/ids.ts'
+import type { ActorId, ThreadIndex } from '../../src/base/ids.ts'
 import type { RuntimeEvent } from '../../src/runtime/runtime-event.ts'
-import { Supervisor, type SupervisorOptions } from '../../src/runtime/supervisor.ts'
+import { Supervisor, type SupervisorOptions } from '../../src/runtime/threads/supervisor.ts'
 import { until } from '../until.ts'
 import { reached, type FloodSpec, type PokeSpec, type SlowSpec } from './program.ts'
 

@@ -9,9 +9,9 @@
  *                 +--no--> forward to the active controller --- its reply, once replayed on this broker <-----+
  * ```
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { MemberId, TopicId } from '../../base/domain/ids.ts'
-import { internalTopicsLevel } from '../../base/domain/internal-topics.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { MemberId, TopicId } from '../../base/ids.ts'
+import { internalTopicsLevel } from '../../domain/internal-topics.ts'
 import type { Actor, Outbox, Reply } from '../../runtime/actor.ts'
 import type { LeaderElected, TakeLead, TransferLeader } from '../../replica/placement-messages.ts'
 import type { ControllerOut, MemberStatus, RaftGroupsChanged } from '../../replica/link-messages.ts'

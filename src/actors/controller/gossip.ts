@@ -3,7 +3,7 @@
  * everything when a broker comes up, and a slice of the partitions every second, so that a lost announcement is
  * repaired within half a minute.
  */
-import type { ActorId, MemberId } from '../../base/domain/ids.ts'
+import type { ActorId, MemberId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { LeadersAnnounced } from './peer-messages.ts'
 import type { LeadersTable, LeaderReport } from './leaders-table.ts'

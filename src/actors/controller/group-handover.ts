@@ -15,8 +15,8 @@
  * no coordinator runs them, and the topic is recreated. If this broker is gone, the active controller recreates the
  * topic (`LostGroups`).
  */
-import type { ActorId, MemberId } from '../../base/domain/ids.ts'
-import { groupsTopic, isClosed } from '../../base/domain/internal-topics.ts'
+import type { ActorId, MemberId } from '../../base/ids.ts'
+import { groupsTopic, isClosed } from '../../domain/internal-topics.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { HandOverGroups } from '../groups/messages.ts'
 import type { LeadersTable } from './leaders-table.ts'

@@ -3,7 +3,7 @@
  * local replicas. The view identifies brokers by node id, whereas the metadata uses Raft member ids, one per data
  * folder.
  */
-import type { ActorId, MemberId, NodeId, TopicId } from '../../base/domain/ids.ts'
+import type { ActorId, MemberId, NodeId, TopicId } from '../../base/ids.ts'
 import type { Leadership, LeadersTable } from './leaders-table.ts'
 import {
   noNode,

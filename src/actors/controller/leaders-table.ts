@@ -3,7 +3,7 @@
  * reports to its controller, which announces the report to all others and repeats it periodically. Reports may arrive
  * late, twice or out of order. The higher term wins, and within a term the later report wins.
  */
-import type { MemberId, PartitionIndex, Term, TopicId } from '../../base/domain/ids.ts'
+import type { MemberId, PartitionIndex, Term, TopicId } from '../../base/ids.ts'
 import { sameMembers, type Members } from './metadata/record.ts'
 
 export interface Leadership {

@@ -25,8 +25,8 @@ import {
   type MemberId,
   type PartitionIndex,
   type TopicId
-} from '../../base/domain/ids.ts'
-import { groupsTopic, isInternal } from '../../base/domain/internal-topics.ts'
+} from '../../base/ids.ts'
+import { groupsTopic, isInternal } from '../../domain/internal-topics.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { announceLeader, type PartitionAssigned } from '../../replica/placement-messages.ts'
 import type { RaftGroupsChanged } from '../../replica/link-messages.ts'

@@ -1,7 +1,7 @@
 /** The options of a controller. */
 import type { Founder } from '../../base/address.ts'
 import type { Effect } from '../../base/effect.ts'
-import type { ActorId, RaftGroupKey, MemberId, NodeId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
+import type { ActorId, RaftGroupKey, MemberId, NodeId, PartitionIndex, TopicId } from '../../base/ids.ts'
 import type { RandomSource } from '../../base/prng.ts'
 import type { PeerAddress } from '../../replica/link-messages.ts'
 import type { LogEntries } from '../../replica/log-entries.ts'

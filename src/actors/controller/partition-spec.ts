@@ -1,5 +1,5 @@
 /** Everything needed to run a replica of a partition. The controller sends it to the thread that runs the replica. */
-import type { MemberId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../base/ids.ts'
 
 export interface PartitionSpec {
   readonly topicId: TopicId

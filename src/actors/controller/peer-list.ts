@@ -1,5 +1,5 @@
 /** Tracks the addresses of the brokers, for the links actors of all threads and for brokers that join. */
-import type { ActorId, MemberId } from '../../base/domain/ids.ts'
+import type { ActorId, MemberId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { PeerAddress, PeersChanged } from '../../replica/link-messages.ts'
 import type { MetadataRecord } from './metadata/record.ts'

@@ -3,7 +3,7 @@
  * Any of them may be lost, delayed or duplicated.
  */
 import type { Message } from '../../base/effect.ts'
-import type { MemberId, Offset, PartitionIndex, Term, TopicId } from '../../base/domain/ids.ts'
+import type { MemberId, Offset, PartitionIndex, Term, TopicId } from '../../base/ids.ts'
 import type { LeaderReport } from './leaders-table.ts'
 
 /** A request that an inactive controller forwards to the active one. The reply is {@link ForwardReply}. */

@@ -1,6 +1,6 @@
 /** The messages that tell the controller the outcome of placing, stopping and removing partition actors. */
 import type { Message } from '../../base/effect.ts'
-import type { ActorId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
+import type { ActorId, PartitionIndex, TopicId } from '../../base/ids.ts'
 
 /** The supervisor's reply to a placement. `actors` is in the order of the requested partitions. */
 export interface PartitionsPlaced extends Message {

@@ -2,7 +2,7 @@
  * Keeps the network actors' copies of the metadata current. Changes are batched until the end of the turn, or published
  * just before the reply to the request that caused them.
  */
-import type { ActorId, TopicId } from '../../base/domain/ids.ts'
+import type { ActorId, TopicId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { topicImage, type ImageSources } from './image.ts'
 import type {

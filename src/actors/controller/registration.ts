@@ -3,9 +3,9 @@
  * node.
  */
 import { hostPattern } from '../../base/address.ts'
-import { listenersMax } from '../../base/config/listener-names.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { MemberId, NodeId } from '../../base/domain/ids.ts'
+import { listenersMax } from '../../config/listener-names.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { MemberId, NodeId } from '../../base/ids.ts'
 import { securityLevel } from '../../base/versions.ts'
 import { noNode, type AdvertisedListener, type BrokerRegistration, type FeatureRange } from './messages.ts'
 import type { BrokerRegistered, MetadataRecord } from './metadata/record.ts'

@@ -1,6 +1,6 @@
 /** The types of the active controller's requests and replies, and the replies that reject a whole request. */
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { MemberId, Term, TopicId } from '../../base/domain/ids.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { MemberId, Term, TopicId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import {
   noNode,

@@ -4,7 +4,7 @@
  * deadline the broker stops regardless.
  */
 import type { Message } from '../../base/effect.ts'
-import type { MemberId } from '../../base/domain/ids.ts'
+import type { MemberId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { LeadersTable, LeaderReport } from './leaders-table.ts'
 import { noActor, type BrokerLeaving, type BrokerLeft } from './messages.ts'

@@ -2,7 +2,7 @@
  * The binary encoding of offset commits and heartbeats in the ring buffers between threads. All other group messages
  * are rare or consist mostly of bytes, so they use MessagePack.
  */
-import type { ActorId, TopicId } from '../../base/domain/ids.ts'
+import type { ActorId, TopicId } from '../../base/ids.ts'
 import type { MessageCodec } from '../../runtime/codec.ts'
 import { Fields, textBytes } from '../../runtime/fields.ts'
 import type { Heartbeat, HeartbeatTaken, OffsetCommit, OffsetsCommitted } from './messages.ts'

@@ -3,7 +3,7 @@
  * array of numbers: three per partition, by ascending partition. Offset metadata, which few clients use, is stored
  * separately.
  */
-import type { TopicId } from '../../base/domain/ids.ts'
+import type { TopicId } from '../../base/ids.ts'
 import type { SavedOffset } from './group-entry.ts'
 import type { CommittedGroup, FetchedGroup, OffsetFetch } from './messages.ts'
 import type { Usage } from './budget.ts'

@@ -12,8 +12,8 @@
  * over.
  */
 import { unreachable } from '../../base/assert.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { ActorId } from '../../base/ids.ts'
 import { decode, encode } from '../../base/encoding/msgpack.ts'
 import { type RandomSource, uuidHex } from '../../base/prng.ts'
 import { BusyKeys } from '../../replica/busy-keys.ts'

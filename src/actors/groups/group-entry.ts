@@ -3,7 +3,7 @@
  * are plain data, stored as MessagePack, and their format must stay compatible forever. Topics are identified by id,
  * and times are milliseconds since 1970.
  */
-import type { TopicId } from '../../base/domain/ids.ts'
+import type { TopicId } from '../../base/ids.ts'
 
 /**
  * Records a group's generation and members. It is written when a new generation starts (before the assignment is

@@ -3,9 +3,9 @@
  * level is raised, this coordinator stops and moves the groups into the partitions of `__consumer_offsets`. Each group
  * continues there with its offsets and members, as after any change of coordinator.
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
-import { groupPartition } from '../../base/domain/group-partition.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { ActorId } from '../../base/ids.ts'
+import { groupPartition } from '../../domain/group-partition.ts'
 import { MemoryDecisions } from '../../replica/memory-decisions.ts'
 import { type Actor, type Message, type Outbox, type Reply, type Request, undeliverable } from '../../runtime/actor.ts'
 import type { CommittedOffsets } from './committed-offsets.ts'

@@ -1,5 +1,5 @@
 /** One member of a group: its join settings, its assignment, and its waiting requests. */
-import type { ActorId } from '../../base/domain/ids.ts'
+import type { ActorId } from '../../base/ids.ts'
 import type { Deadline } from '../../runtime/deadlines.ts'
 import type { SavedMember } from './group-entry.ts'
 import type { JoinGroup } from './messages.ts'

@@ -6,7 +6,7 @@
  * coordinator and never change. `errorCode` is a value of `ErrorCode`, or 0 for success. Topics are identified by id,
  * because a name may pass to another topic.
  */
-import type { ActorId, TopicId } from '../../base/domain/ids.ts'
+import type { ActorId, TopicId } from '../../base/ids.ts'
 import type { CheckTopics, ForgetTopic } from '../../replica/placement-messages.ts'
 import type { Reply, Request, Message } from '../../runtime/actor.ts'
 import type { MarkersWritten, WriteMarkers } from '../transactions/messages.ts'

@@ -3,7 +3,7 @@
  * since their last commit. Subscriptions hold topic names and the table holds ids, so the coordinator asks the
  * controller for the names between `candidates` and `expired`.
  */
-import type { TopicId } from '../../base/domain/ids.ts'
+import type { TopicId } from '../../base/ids.ts'
 import type { OffsetsExpired } from './group-entry.ts'
 import type { GroupTable, TableGroup } from './group-table.ts'
 import { topicsRead } from './subscription.ts'

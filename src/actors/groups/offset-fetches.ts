@@ -3,8 +3,8 @@
  * briefly for it to end, because the client may be taking over from the consumer that runs that transaction. The
  * coordinator waits instead of returning an error, because most clients cannot retry in this case.
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { TopicId } from '../../base/domain/ids.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { TopicId } from '../../base/ids.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../runtime/deadlines.ts'

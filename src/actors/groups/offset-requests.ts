@@ -3,8 +3,8 @@
  * wait for one another. Entries reach the log in the order in which they were decided, including those that change the
  * group's membership.
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { TopicId } from '../../base/domain/ids.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { TopicId } from '../../base/ids.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import { reject } from './replies.ts'

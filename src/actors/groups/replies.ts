@@ -2,7 +2,7 @@
  * Sends the coordinator's replies, either at once or after their entries are committed, and provides the default fields
  * of JoinGroup and SyncGroup replies.
  */
-import type { ActorId } from '../../base/domain/ids.ts'
+import type { ActorId } from '../../base/ids.ts'
 import { type Message, type Outbox, type Reply, undeliverable } from '../../runtime/actor.ts'
 import { type Caller, noBytes } from './member.ts'
 import type { Joined, Synced } from './messages.ts'

@@ -9,7 +9,7 @@
  * The offset that was written to the log last wins, whichever transaction ends first. Transactions are identified by
  * their numbers, so a late marker cannot end a later transaction.
  */
-import type { TopicId } from '../../base/domain/ids.ts'
+import type { TopicId } from '../../base/ids.ts'
 import type { OpenTransactions } from '../participants/outcomes.ts'
 import type { Usage } from './budget.ts'
 import type { OffsetsEnded, OffsetsStaged, OffsetsSaved, SavedOffset } from './group-entry.ts'

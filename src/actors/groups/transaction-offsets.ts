@@ -10,8 +10,8 @@
  * The group checks the member after the confirmation, in the same turn that proposes the entry. Otherwise a rebalance
  * in between could give the member's partitions to other members, which would read the older offsets.
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { ActorId, PartitionIndex, TopicId } from '../../base/domain/ids.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { ActorId, PartitionIndex, TopicId } from '../../base/ids.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import type { Outbox, RequestBody, Reply } from '../../runtime/actor.ts'

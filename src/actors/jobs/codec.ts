@@ -2,10 +2,10 @@
  * The ring buffer encodings of the messages that put, claim and finish jobs. The other job messages are rare or only
  * list ids, and use MessagePack.
  */
-import type { ActorId } from '../../base/domain/ids.ts'
+import type { ActorId } from '../../base/ids.ts'
 import type { MessageCodec } from '../../runtime/codec.ts'
 import { Fields, textBytes } from '../../runtime/fields.ts'
-import { hasOptions } from '../../base/domain/job-options.ts'
+import { hasOptions } from '../../domain/job-options.ts'
 import type {
   ClaimJobs,
   FinishJob,

@@ -2,7 +2,7 @@
  * Decides which jobs a client may see and change. Ids are easy to guess, and only the leader knows the tube of a job,
  * so the leader checks the requests that name an id or a token. It treats a denied job as absent.
  */
-import { Operation } from '../../base/domain/acl.ts'
+import { Operation } from '../../domain/acl.ts'
 import type { FinishJob, FromClient, JobCaller } from './messages.ts'
 
 /** The ACLs of the leader's own thread. */

@@ -1,5 +1,5 @@
 /** Limits on what the job leader keeps on the JavaScript heap. The jobs themselves are stored outside the heap. */
-import { jobBounds } from '../../base/domain/job-bounds.ts'
+import { jobBounds } from '../../domain/job-bounds.ts'
 
 export interface JobLimits {
   /** The maximum number of tubes with jobs. Each takes about 1 KiB. */

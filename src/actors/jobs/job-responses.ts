@@ -1,5 +1,5 @@
 /** Gives each request, other than a claim, exactly one response, also if the leader is deposed first. */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import type { PendingReplica } from '../pending/ports.ts'

@@ -1,5 +1,5 @@
 /** Interprets the rows of `__jobs`: which of them are jobs, and what their optional columns mean. */
-import { hasControlOptions, hasOptions } from '../../base/domain/job-options.ts'
+import { hasControlOptions, hasOptions } from '../../domain/job-options.ts'
 import type { OptionalColumns } from '../../pending/optional-columns.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'
 import type { JobOutcome, NewJob } from './messages.ts'

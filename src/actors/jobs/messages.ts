@@ -6,7 +6,7 @@
  * A *token* identifies one reservation of one or more jobs. The requester chooses a new token for each reservation,
  * unique across all brokers and their restarts. Only a request with that token can finish the reservation.
  */
-import type { ActorId } from '../../base/domain/ids.ts'
+import type { ActorId } from '../../base/ids.ts'
 import type { Message, Outbox, Reply, Request } from '../../runtime/actor.ts'
 
 /**

@@ -1,13 +1,13 @@
 /** The rows of a partition of `__jobs`. Every replica replays them; the leader runs a {@link JobQueue} over them. */
 import type { Message } from '../../base/effect.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { Offset } from '../../base/domain/ids.ts'
-import type { PendingStatus } from '../../base/domain/pending-status.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { Offset } from '../../base/ids.ts'
+import type { PendingStatus } from '../../domain/pending-status.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import { Pending, type PendingOptions } from '../pending/pending.ts'
 import type { PendingRetry } from '../pending/row-bodies.ts'
 import { type JobEvent, JobQueue, type JobQueueOptions, type QueueCounts } from './job-queue.ts'
-import type { JobRuns } from './job-runs.ts'
+import type { JobRuns } from './queue/job-runs.ts'
 import { isJobMessage, reject, type JobMessage } from './messages.ts'
 
 export class PendingJobs extends Pending {

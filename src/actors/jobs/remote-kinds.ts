@@ -10,9 +10,9 @@ import {
   oneOf,
   optional
 } from '../../base/encoding/guards.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
-import { isTubeName, jobBounds } from '../../base/domain/job-bounds.ts'
-import { problemOfJobs } from '../../base/domain/job-options.ts'
+import type { ActorId } from '../../base/ids.ts'
+import { isTubeName, jobBounds } from '../../domain/job-bounds.ts'
+import { problemOfJobs } from '../../domain/job-options.ts'
 import { remoteKind as kind } from '../../replica/remote-kind.ts'
 import type { RemoteKind, RemoteKinds } from '../../replica/link-messages.ts'
 import { idempotencyKeyBytesMax, isRetryToken, ttrMsMax } from './messages.ts'

@@ -9,9 +9,9 @@
  *                                   --> some did not reply: the search is repeated later
  * ```
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
-import { transactionsTopic } from '../../base/domain/internal-topics.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { ActorId } from '../../base/ids.ts'
+import { transactionsTopic } from '../../domain/internal-topics.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import type { OutcomeKnown } from '../transactions/messages.ts'

@@ -9,15 +9,15 @@
  * between two retention checks.
  */
 import type { Message } from '../../base/effect.ts'
-import type { Offset } from '../../base/domain/ids.ts'
+import type { Offset } from '../../base/ids.ts'
 import type { Log } from '../../log/log.ts'
 import type { Replica } from '../../replica/replica.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { Pending } from '../pending/pending.ts'
-import { fileAborted } from './aborted-filing.ts'
-import type { BatchCheck } from './batch-check.ts'
-import type { Compaction } from './compaction.ts'
-import type { Deletions } from './deletions.ts'
+import { fileAborted } from './transactions/aborted-filing.ts'
+import type { BatchCheck } from './writing/batch-check.ts'
+import type { Compaction } from './cleanup/compaction.ts'
+import type { Deletions } from './cleanup/deletions.ts'
 import type { PartitionConfig } from './messages.ts'
 import type { PartitionState } from './partition-state.ts'
 

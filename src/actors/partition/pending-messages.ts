@@ -1,6 +1,6 @@
 /** The requests and replies for a partition's pending messages: delayed messages and half messages. */
-import type { PendingStatus } from '../../base/domain/pending-status.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
+import type { PendingStatus } from '../../domain/pending-status.ts'
+import type { ActorId } from '../../base/ids.ts'
 import type { Message, Reply, Request } from '../../runtime/actor.ts'
 
 /** Identifies a pending message by its offset or, if that is -1, by its idempotency key (`ownId`). */

@@ -1,5 +1,5 @@
 /** The requests for the schedules of a partition or of the job queue. Each gets {@link SchedulesFound}. */
-import type { Owner } from '../../base/domain/owner.ts'
+import type { Owner } from '../../domain/owner.ts'
 import type { Timing } from '../../base/timing/timing.ts'
 import type { Reply, Request } from '../../runtime/actor.ts'
 import type { FromClient, NewJob } from '../jobs/messages.ts'

@@ -5,7 +5,7 @@
  * A connection that can move does so after far fewer requests than these windows hold. A partition therefore follows
  * only the connections that stay, and the two do not chase each other.
  */
-import type { ThreadIndex } from '../../base/domain/ids.ts'
+import type { ThreadIndex } from '../../base/ids.ts'
 
 /** A window is evaluated after a multiple of this many requests, once it is `windowMs` old. */
 const requestsPerCheck = 128

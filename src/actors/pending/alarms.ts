@@ -10,7 +10,7 @@
  * ```
  * The scan is an ordinary entry of the wheel, so it runs on time even if the wall clock jumps.
  */
-import type { ActorId } from '../../base/domain/ids.ts'
+import type { ActorId } from '../../base/ids.ts'
 import { RowState, type Rows } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 import type { WheelAdd, WheelForget, WheelWatch } from '../timing-wheel/messages.ts'

@@ -5,7 +5,7 @@
  */
 import { assert } from '../../base/assert.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
-import type { PendingStatus } from '../../base/domain/pending-status.ts'
+import type { PendingStatus } from '../../domain/pending-status.ts'
 import type { Outbox } from '../../runtime/actor.ts'
 
 /** Called once with the outcome of the row, or with undefined if the row still exists and is no longer busy. */

@@ -9,7 +9,7 @@
  * | the body is damaged, or the read fails | KAFKA_STORAGE_ERROR |
  */
 import type { Message } from '../../base/effect.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { createdMsOf, messageBatch } from '../../pending/body.ts'
 import type { PendingStore } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'

@@ -13,8 +13,8 @@
  */
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
 import type { Message } from '../../base/effect.ts'
-import { defaultMessagePriority } from '../../base/domain/conditions.ts'
-import { PendingStatus } from '../../base/domain/pending-status.ts'
+import { defaultMessagePriority } from '../../domain/conditions.ts'
+import { PendingStatus } from '../../domain/pending-status.ts'
 import { createdMsOf, recordBytesMax, writeRecord } from '../../pending/body.ts'
 import { carriedSignalOf, priorityOf, putSignal } from '../../pending/conditions.ts'
 import { EntryWriter, joinedFlag } from '../../pending/entries.ts'

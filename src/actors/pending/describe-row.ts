@@ -1,7 +1,7 @@
 /** Describes a row in responses: its current state or, once it has ended, its outcome. */
-import { SignalAction } from '../../base/domain/conditions.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import { PendingStatus } from '../../base/domain/pending-status.ts'
+import { SignalAction } from '../../domain/conditions.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { PendingStatus } from '../../domain/pending-status.ts'
 import { bodyHeadBytes } from '../../pending/body.ts'
 import { afterReleaseMsOf, carriedSignalOf, priorityOf, replacingStateOf } from '../../pending/conditions.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'

@@ -9,7 +9,7 @@
  * A check counts only when the message is handed out. While no producer polls, the message waits indefinitely.
  */
 import type { Message } from '../../base/effect.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { messageBatch } from '../../pending/body.ts'
 import { Changed, EntryWriter } from '../../pending/entries.ts'
 import { producerGroupOf } from '../../pending/half-terms.ts'

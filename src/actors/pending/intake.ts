@@ -8,9 +8,9 @@
  * ```
  * A `put` in a transaction takes effect when the transaction commits.
  */
-import { appendErrorCode, AppendProblem, type AppendRejection } from '../../base/domain/append-problem.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { Offset } from '../../base/domain/ids.ts'
+import { appendErrorCode, AppendProblem, type AppendRejection } from '../../domain/append-problem.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { Offset } from '../../base/ids.ts'
 import { packBodies } from '../../pending/body-packer.ts'
 import { schedulesLevel } from '../../base/versions.ts'
 import { DelayedBatch, mayDelay } from '../../pending/delayed-batch.ts'

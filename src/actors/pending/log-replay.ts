@@ -9,8 +9,8 @@
  * ```
  */
 import type { Message } from '../../base/effect.ts'
-import type { Offset } from '../../base/domain/ids.ts'
-import type { ReadPlan } from '../../log/read-plan.ts'
+import type { Offset } from '../../base/ids.ts'
+import type { ReadPlan } from '../../log/reading/read-plan.ts'
 import { FreshEntries } from '../../pending/fresh-entries.ts'
 import { RowsReader, RowsWriter } from '../../pending/rows-file.ts'
 import { type RowMover, shrinkLimits } from '../../pending/rows.ts'

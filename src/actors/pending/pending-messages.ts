@@ -7,9 +7,9 @@
  * ```
  */
 import type { Message } from '../../base/effect.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import { PendingStatus } from '../../base/domain/pending-status.ts'
+import type { ActorId } from '../../base/ids.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { PendingStatus } from '../../domain/pending-status.ts'
 import { featureRange } from '../../base/versions.ts'
 import { nextDue } from '../../pending/listing.ts'
 import { RowState } from '../../pending/rows.ts'

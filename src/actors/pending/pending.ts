@@ -10,9 +10,9 @@
  * repeats what an earlier leader has done.
  */
 import type { Message } from '../../base/effect.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { Offset } from '../../base/domain/ids.ts'
-import type { PendingStatus } from '../../base/domain/pending-status.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { Offset } from '../../base/ids.ts'
+import type { PendingStatus } from '../../domain/pending-status.ts'
 import { type RowMover, RowState } from '../../pending/rows.ts'
 import { PendingStore, type RowsWatcher } from '../../pending/store.ts'
 import type { Outbox } from '../../runtime/actor.ts'

@@ -22,8 +22,8 @@ import {
   type PendingRequest,
   type PendingTotals
 } from '../partition/messages.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import { PendingStatus } from '../../base/domain/pending-status.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { PendingStatus } from '../../domain/pending-status.ts'
 import { afterReleaseMsOf } from '../../pending/conditions.ts'
 import { Changed, EntryWriter } from '../../pending/entries.ts'
 import { firstDue, firstHalves } from '../../pending/listing.ts'

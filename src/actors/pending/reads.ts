@@ -1,6 +1,6 @@
 /** Gives the store access to the log's files. The owner of the thread's segment reader creates it. */
-import type { ReadPlan } from '../../log/read-plan.ts'
-import type { Piece, SegmentReader } from '../../log/segment-reader.ts'
+import type { ReadPlan } from '../../log/reading/read-plan.ts'
+import type { Piece, SegmentReader } from '../../log/reading/segment-reader.ts'
 
 export interface PendingReads {
   /**

@@ -1,6 +1,6 @@
 /** Reads the bodies of rows out of the log's files, with as few reads as possible. */
 import type { Effect, Message } from '../../base/effect.ts'
-import type { Offset } from '../../base/domain/ids.ts'
+import type { Offset } from '../../base/ids.ts'
 import { isBody } from '../../pending/body.ts'
 import { isDelayed } from '../../pending/listing.ts'
 import { type PackShare, shareOf, unpack } from '../../pending/packs.ts'

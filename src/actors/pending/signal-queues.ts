@@ -2,7 +2,7 @@
  * The unresolved signals in a leader's log, by the idempotency key that they name. A signal is known from its append
  * on, which is before the store has a row for it.
  */
-import { SignalAction } from '../../base/domain/conditions.ts'
+import { SignalAction } from '../../domain/conditions.ts'
 import type { Signal } from '../../pending/conditions.ts'
 import { RowState } from '../../pending/rows.ts'
 import type { Outbox } from '../../runtime/actor.ts'

@@ -6,8 +6,8 @@
  *  owner A    replace B    replace C    release      ->   end A, end B, end the release, change C
  * ```
  */
-import { SignalAction } from '../../base/domain/conditions.ts'
-import { PendingStatus } from '../../base/domain/pending-status.ts'
+import { SignalAction } from '../../domain/conditions.ts'
+import { PendingStatus } from '../../domain/pending-status.ts'
 import { afterReleaseMsOf, replacingStateOf } from '../../pending/conditions.ts'
 import { Changed, type EntryWriter } from '../../pending/entries.ts'
 import { type Rows, RowState } from '../../pending/rows.ts'

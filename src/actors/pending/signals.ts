@@ -10,7 +10,7 @@
  * The signals of a key are resolved in offset order. A row of an open transaction holds up those behind it, and so does
  * a busy row. Consumers therefore get what a sequential reading of the committed log gives.
  */
-import type { SignalAction } from '../../base/domain/conditions.ts'
+import type { SignalAction } from '../../domain/conditions.ts'
 import { type Signal, signalOf } from '../../pending/conditions.ts'
 import { EntryWriter } from '../../pending/entries.ts'
 import { isDelayed } from '../../pending/listing.ts'

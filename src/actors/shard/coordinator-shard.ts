@@ -7,7 +7,7 @@
  *   requests ──▶ coordinator ── entries ──▶ StateMachineHost ──▶ log ──▶ table, on every replica
  * ```
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import type { LogConfig } from '../../log/log.ts'
 import type { AnnouncementsOptions } from '../../replica/announcements.ts'
 import type { LogEntries, StateMachine } from '../../replica/log-entries.ts'

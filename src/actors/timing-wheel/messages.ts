@@ -1,5 +1,5 @@
 /** The messages to and from a thread's timing wheel. They stay on the thread, so they are never encoded. */
-import type { ActorId } from '../../base/domain/ids.ts'
+import type { ActorId } from '../../base/ids.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Request } from '../../runtime/actor.ts'
 

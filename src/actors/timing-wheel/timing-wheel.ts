@@ -2,7 +2,7 @@
  * The actor that notifies the other actors of its thread when their items are due. One timer serves them all, so an
  * idle thread with a million delayed messages needs only the timer for the next one.
  */
-import type { ActorId } from '../../base/domain/ids.ts'
+import type { ActorId } from '../../base/ids.ts'
 import type { Message } from '../../base/effect.ts'
 import type { Actor, Outbox, TimerId } from '../../runtime/actor.ts'
 import { TimingWheel } from '../../runtime/timing-wheel.ts'

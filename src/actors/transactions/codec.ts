@@ -2,7 +2,7 @@
  * The binary encoding, in the rings between threads, of the messages that every transaction needs: a join and a marker
  * for each participant, and the request to end it. The other transaction messages are rare, so they use MessagePack.
  */
-import type { ActorId, TopicId } from '../../base/domain/ids.ts'
+import type { ActorId, TopicId } from '../../base/ids.ts'
 import type { MessageCodec } from '../../runtime/codec.ts'
 import { Fields, textBytes } from '../../runtime/fields.ts'
 import type {

@@ -11,8 +11,8 @@
  */
 import { backOffMs } from '../../base/back-off.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { ActorId, TopicId } from '../../base/domain/ids.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { ActorId, TopicId } from '../../base/ids.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import { Deadline, type Deadlines } from '../../runtime/deadlines.ts'

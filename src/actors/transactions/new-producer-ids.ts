@@ -2,8 +2,8 @@
  * Obtains unused producer ids from the controller. One spare id is kept while the controller is reachable, because a
  * producer whose epochs are exhausted needs a new id as soon as its transaction ends.
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { ActorId } from '../../base/ids.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import type { AllocateProducerId, ProducerIdAllocated } from '../controller/messages.ts'
 

@@ -1,5 +1,5 @@
 /** The partitions that a transaction writes to, by topic. */
-import type { TopicId } from '../../base/domain/ids.ts'
+import type { TopicId } from '../../base/ids.ts'
 import type { Participants } from './transaction-entry.ts'
 
 export class ParticipantSet {

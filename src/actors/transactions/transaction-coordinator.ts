@@ -13,8 +13,8 @@
  * Each term of leadership gets a new coordinator, so that no in-memory state carries over from an earlier term.
  */
 import { unreachable } from '../../base/assert.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { ActorId } from '../../base/ids.ts'
 import { BusyKeys } from '../../replica/busy-keys.ts'
 import type { Decisions } from '../../replica/state-machine.ts'
 import { type Outbox, type Reply, undeliverable } from '../../runtime/actor.ts'

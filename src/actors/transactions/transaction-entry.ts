@@ -9,7 +9,7 @@
  *   producer ──▶ joined ──▶ joined ──▶ ending ──▶ (markers in all participants) ──▶ ended, or the next joined
  * ```
  */
-import type { TopicId } from '../../base/domain/ids.ts'
+import type { TopicId } from '../../base/ids.ts'
 
 /** Identifies a producer. The epoch distinguishes it from earlier holders of the same producer id. */
 export interface Identity {

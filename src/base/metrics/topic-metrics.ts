@@ -9,7 +9,7 @@
  * Each thread assigns its slots by itself. Topics beyond `metrics.topics` have no slot and count only in the totals of
  * metrics.ts.
  */
-import type { TopicId } from '../domain/ids.ts'
+import type { TopicId } from '../ids.ts'
 import type { MetricKind } from './metrics.ts'
 
 interface TopicMetric {

@@ -9,9 +9,9 @@
  * The gap between the two conditions keeps the rules from alternating. docs/internals/actors.md lists the sequences of
  * events that could still make them, and test/broker/balance has the model that tries these.
  */
-import type { ActorId } from '../../base/domain/ids.ts'
+import type { ActorId } from '../../base/ids.ts'
 import { calmLoadMax, calmSecondsMin } from '../../net/kafka/moves/thread-load.ts'
-import type { LoadBoard } from '../../runtime/load-board.ts'
+import type { LoadBoard } from '../../runtime/threads/load-board.ts'
 import { movesAtOnceMax, planShedding, targetLoadMax } from './shedding.ts'
 
 /** Only a thread that is less busy than this is given partitions. */

@@ -1,13 +1,13 @@
 /** Connects a thread's balancer to its partitions, the supervisor, the metrics and the log. */
 import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { ThreadIndex } from '../../base/domain/ids.ts'
+import type { ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import { partitionName, type ReactorInit } from '../actor-specs.ts'
 import { Balancer, type MovablePartition } from './balancer.ts'
-import { LoadBoard } from '../../runtime/load-board.ts'
+import { LoadBoard } from '../../runtime/threads/load-board.ts'
 
 export function openBalancer (
   { init, thread, threads }: ThreadContext<ReactorInit>,

@@ -1,7 +1,7 @@
 /** Warns at the start about ports that other machines can use without a login. */
 import { formatAddress, isLoopback, parseAddress } from '../../base/address.ts'
-import type { BrokerConfig } from '../../base/config/config.ts'
-import { listenersOf } from '../../base/config/listeners.ts'
+import type { BrokerConfig } from '../../config/config.ts'
+import { listenersOf } from '../../config/listeners.ts'
 
 /** Returns the warning, or undefined if security is on or the broker listens only on loopback. */
 export function exposureWarning (config: BrokerConfig): string | undefined {

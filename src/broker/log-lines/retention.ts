@@ -1,7 +1,7 @@
 /** Reports what retention deletes: counters, and one log line per topic and check, however many partitions it has. */
 import type { Logger } from '../../base/logging/logger.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
-import type { Expired, OnExpired } from '../../log/retention.ts'
+import type { Expired, OnExpired } from '../../log/segments/retention.ts'
 
 /** Partitions check retention at about the same time. Their deletions within this time go into one line. */
 const gatherMs = 2000

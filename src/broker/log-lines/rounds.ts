@@ -1,6 +1,6 @@
 /** The log lines about the compaction rounds of one log. A problem that recurs in every round is logged only once. */
 import type { Logger } from '../../base/logging/logger.ts'
-import type { RoundOutcome } from '../../log/round.ts'
+import type { RoundOutcome } from '../../log/compaction/round.ts'
 
 interface LogName {
   /** The name of the partition's folder. */

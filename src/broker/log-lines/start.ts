@@ -1,9 +1,9 @@
 /** The fields of the broker's start line in the log: its version, addresses, data folder and settings. */
-import { type BrokerConfig, brokerConfig, settingNames, settings } from '../../base/config/config.ts'
-import { shownValue } from '../../base/config/setting.ts'
+import { type BrokerConfig, brokerConfig, settingNames, settings } from '../../config/config.ts'
+import { shownValue } from '../../config/setting.ts'
 import { formatAddress } from '../../base/address.ts'
 import { exactSize } from '../../base/text/units.ts'
-import type { Sizing } from '../sizing.ts'
+import type { Sizing } from '../main/sizing.ts'
 
 /** @param port  the client port that was bound */
 export function startFields (

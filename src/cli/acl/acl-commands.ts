@@ -1,5 +1,5 @@
 /** Implements `acl grant`, `revoke`, `list` and `why`. */
-import { anyPrincipal, Operation, ResourceType, wildcard } from '../../base/domain/acl.ts'
+import { anyPrincipal, Operation, ResourceType, wildcard } from '../../domain/acl.ts'
 import { type AclFilter, decodeAcl } from '../../client/admin/acls.ts'
 import { SecurityAdmin } from '../../client/admin/security-admin.ts'
 import { requestExtension } from '../../client/cluster/extension-apis.ts'

@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { formatAddress } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
-import type { ConfigFile } from '../../base/config/config-file.ts'
+import type { ConfigFile } from '../../config/config-file.ts'
 import {
   type BrokerConfig,
   type LoadedConfig,
@@ -11,11 +11,11 @@ import {
   settingFlag,
   settingNames,
   settings
-} from '../../base/config/config.ts'
-import { type Setting, withoutEffect } from '../../base/config/setting.ts'
+} from '../../config/config.ts'
+import { type Setting, withoutEffect } from '../../config/setting.ts'
 import { type Command, Option } from 'commander'
 import { brokerNodeProblem } from '../../base/node-version.ts'
-import { collectStartGarbage } from '../../runtime/start-garbage.ts'
+import { collectStartGarbage } from '../../runtime/threads/start-garbage.ts'
 import { readConfigFile } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'

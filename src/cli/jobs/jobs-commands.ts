@@ -1,8 +1,8 @@
 /** Implements `jobs stats`, `peek`, `search`, `kick`, `delete`, `bury`, `release`, `touch`, `pause` and `resume`. */
 import { whyUnchanged } from '../../client/jobs/unchanged-job.ts'
 import { systemClock } from '../../base/clock.ts'
-import { endlessPauseMs } from '../../base/domain/job-bounds.ts'
-import { searchBounds } from '../../base/domain/job-search.ts'
+import { endlessPauseMs } from '../../domain/job-bounds.ts'
+import { searchBounds } from '../../domain/job-search.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { JobClient, type JobState, type SeenJob, type TubeCounts } from '../../client/jobs/job-client.ts'
 import { searchSteps } from '../../client/jobs/search-steps.ts'

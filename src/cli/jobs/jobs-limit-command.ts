@@ -1,5 +1,5 @@
 /** `jobs limit` shows or changes the limits of a tube. */
-import { jobBounds } from '../../base/domain/job-bounds.ts'
+import { jobBounds } from '../../domain/job-bounds.ts'
 import { JobClient, type TubeLimits } from '../../client/jobs/job-client.ts'
 import { holdAsText, limitsAsText } from '../../client/jobs/tube-limits.ts'
 import type { Session } from '../client-session.ts'

@@ -1,7 +1,7 @@
 /** Formats jobs and tubes for the `jobs` commands, as tables or as JSON. */
 import { isUtf8 } from 'node:buffer'
 import { bufferOf } from '../../base/buffers.ts'
-import { endlessPauseMs } from '../../base/domain/job-bounds.ts'
+import { endlessPauseMs } from '../../domain/job-bounds.ts'
 import { formatBytes } from '../../base/text/units.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'

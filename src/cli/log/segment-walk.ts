@@ -3,9 +3,9 @@
  * be writing to it.
  */
 import { setTimeout } from 'node:timers/promises'
-import type { Offset } from '../../base/domain/ids.ts'
+import type { Offset } from '../../base/ids.ts'
 import type { Disk } from '../../disk/disk.ts'
-import { scanFile, walkBatches } from '../../log/scan.ts'
+import { scanFile, walkBatches } from '../../log/recovery/scan.ts'
 import { baseOffsetOf, batchBytesOf, BatchFault, nextOffsetOf, validateStoredBatch } from '../../record/record-batch.ts'
 
 export interface SegmentFile {

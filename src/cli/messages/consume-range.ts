@@ -2,7 +2,7 @@
  * Derives from the flags what `consume` reads: the partitions, the start and end offset of each, and the message
  * filter.
  */
-import { internalTopic } from '../../base/domain/internal-topics.ts'
+import { internalTopic } from '../../domain/internal-topics.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import type { Cluster, OffsetRange } from '../../client/cluster/cluster.ts'
 import { type Isolation, isolationLevels } from '../../client/cluster/isolation.ts'

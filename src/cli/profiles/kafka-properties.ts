@@ -3,8 +3,8 @@
  * neither the brokers' addresses nor security are ignored. As in Kafka, paths are relative to the working folder.
  */
 import { fileURLToPath } from 'node:url'
-import { expandHome } from '../../base/config/home-path.ts'
-import { brokers, checkValues, ConfigError, setting } from '../../base/config/setting.ts'
+import { expandHome } from '../../config/home-path.ts'
+import { brokers, checkValues, ConfigError, setting } from '../../config/setting.ts'
 import { saslMechanisms } from '../../sasl/mechanisms.ts'
 import { readText } from '../secret-files.ts'
 import { parseJaasOptions, parseProperties } from './java-properties.ts'

@@ -1,6 +1,6 @@
 /** Implements `profile add`, `list` and `remove`, which edit the user's profiles.yaml. */
 import { existsSync } from 'node:fs'
-import type { Given } from '../../base/config/setting.ts'
+import type { Given } from '../../config/setting.ts'
 import { isProperties } from '../arguments.ts'
 import { commandLine } from '../command-line.ts'
 import { CliError, exitCode } from '../failure.ts'

@@ -5,7 +5,7 @@
 import { existsSync, statSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
-import { type ConfigFile, readConfigFile, topLevelKeys, withTopLevelKey } from '../../base/config/config-file.ts'
+import { type ConfigFile, readConfigFile, topLevelKeys, withTopLevelKey } from '../../config/config-file.ts'
 import {
   boolean,
   brokers,
@@ -18,7 +18,7 @@ import {
   setting,
   text,
   type Values
-} from '../../base/config/setting.ts'
+} from '../../config/setting.ts'
 import { type SaslMechanism, saslMechanisms } from '../../sasl/mechanisms.ts'
 import { readText, replaceFiles } from '../secret-files.ts'
 import type { Profile } from './profile.ts'

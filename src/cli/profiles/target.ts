@@ -3,7 +3,7 @@
  * brokers, so that neither a typing mistake nor a configs/client.json in the working folder can send them elsewhere.
  */
 import { formatAddress, isLoopback, parseBroker } from '../../base/address.ts'
-import { expandHome } from '../../base/config/home-path.ts'
+import { expandHome } from '../../config/home-path.ts'
 import { suggestion } from '../../base/text/nearest.ts'
 import { isProperties } from '../arguments.ts'
 import { brokerFlag, commandLine, shellWord } from '../command-line.ts'

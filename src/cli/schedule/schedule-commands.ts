@@ -1,6 +1,6 @@
 /** Implements the `schedule` commands, for topics and for tubes. */
 import { systemClock } from '../../base/clock.ts'
-import { jobsTopic } from '../../base/domain/internal-topics.ts'
+import { jobsTopic } from '../../domain/internal-topics.ts'
 import {
   missedPolicies,
   namesakeText,

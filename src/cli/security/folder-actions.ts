@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { expandHome } from '../../base/config/home-path.ts'
+import { expandHome } from '../../config/home-path.ts'
 import { subjectOf } from '../../net/tls/subject.ts'
 import { secretFingerprint } from '../../security/secret-fingerprint.ts'
 import { commandLine, shellWord } from '../command-line.ts'

@@ -1,6 +1,6 @@
 /** Helpers for commands that read a file or stdin line by line. */
 import { statSync } from 'node:fs'
-import { expandHome } from '../../base/config/home-path.ts'
+import { expandHome } from '../../config/home-path.ts'
 import { markedEncoding } from '../../base/text/text-encoding.ts'
 import { CliError } from '../failure.ts'
 

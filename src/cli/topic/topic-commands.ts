@@ -1,8 +1,8 @@
 /** Implements `topic create`, `alter`, `list`, `describe` and `delete`. */
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import { leadingBroker } from '../../base/domain/thread-node.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { leadingBroker } from '../../domain/thread-node.ts'
 import { suggestion } from '../../base/text/nearest.ts'
-import { hasCleanupPolicy, topicSettings, withoutUnit } from '../../base/config/topic-config.ts'
+import { hasCleanupPolicy, topicSettings, withoutUnit } from '../../config/topic-config.ts'
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'

@@ -2,7 +2,7 @@
  * Finds out how the brokers would create a topic. It uses dry runs of the creation, because reading the brokers'
  * settings would need a right on the cluster.
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
 import { checkTopic } from '../../client/errors/broker-error.ts'
 import { createTopics } from '../../protocol/apis/create-topics.ts'

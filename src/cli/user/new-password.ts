@@ -1,5 +1,5 @@
 /** Obtains a new password. No flag takes one, because other users can read a command line, and shells record it. */
-import { expandHome } from '../../base/config/home-path.ts'
+import { expandHome } from '../../config/home-path.ts'
 import { CliError, exitCode } from '../failure.ts'
 import { readSecret } from '../secret-files.ts'
 import { printNote } from '../terminal/output.ts'

@@ -1,5 +1,5 @@
 /** ACLs as programs write them, and their conversion to and from the protocol's numbers. */
-import * as wire from '../../base/domain/acl.ts'
+import * as wire from '../../domain/acl.ts'
 import { optionsProblem, requireObject } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 

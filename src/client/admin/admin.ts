@@ -1,7 +1,7 @@
 /** The public API for topics, groups, users, ACLs, quotas and alerts. The first call loads the implementation. */
-import type { Silence } from '../../base/domain/alert.ts'
-import { leadingBroker } from '../../base/domain/thread-node.ts'
-import { withoutUnit } from '../../base/config/topic-config.ts'
+import type { Silence } from '../../domain/alert.ts'
+import { leadingBroker } from '../../domain/thread-node.ts'
+import { withoutUnit } from '../../config/topic-config.ts'
 import { optionsProblem, requireObject, topicProblem } from '../arguments.ts'
 import type { Cluster, PartitionInfo } from '../cluster/cluster.ts'
 import { BrokerError } from '../errors/broker-error.ts'

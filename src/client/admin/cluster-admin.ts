@@ -1,6 +1,6 @@
 /** The requests behind the `cluster` commands: cluster status, replica placement and reassignments. */
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import { leadingBroker } from '../../base/domain/thread-node.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { leadingBroker } from '../../domain/thread-node.ts'
 import { levelFeature } from '../../base/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { admitBroker } from '../../protocol/apis/admit-broker.ts'

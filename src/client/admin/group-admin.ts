@@ -2,7 +2,7 @@
  * The requests behind the `group` commands. Each consumer group has a coordinator, a broker that may change at any
  * time, and different groups may have different coordinators.
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { deleteGroups } from '../../protocol/apis/delete-groups.ts'
 import { describeGroups } from '../../protocol/apis/describe-groups.ts'
 import { listGroups } from '../../protocol/apis/list-groups.ts'

@@ -1,8 +1,8 @@
 /** The requests for history, alerts, silences and webhooks. Each broker has its own part, so most go to all. */
 import { systemClock } from '../../base/clock.ts'
-import { type Silence, silenceLimits } from '../../base/domain/alert.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import { brokerIdOf } from '../../base/domain/thread-node.ts'
+import { type Silence, silenceLimits } from '../../domain/alert.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { brokerIdOf } from '../../domain/thread-node.ts'
 import type { HistoryRange, SeriesName } from '../../base/metrics/series.ts'
 import { cryptoRandom, uuidHex } from '../../base/prng.ts'
 import { consoleLevel } from '../../base/versions.ts'

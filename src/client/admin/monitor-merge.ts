@@ -1,5 +1,5 @@
 /** Combines the histories and alerts of several brokers. */
-import type { Alert } from '../../base/domain/alert.ts'
+import type { Alert } from '../../domain/alert.ts'
 import { type HistoryRange, isSeriesName, seriesKinds, type SeriesName } from '../../base/metrics/series.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import type { describeHistory } from '../../protocol/apis/describe-history.ts'

@@ -1,5 +1,5 @@
 /** The requests that manage users, ACLs and quotas. They are Kafka's, so they work with its brokers too. */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { alterClientQuotas } from '../../protocol/apis/alter-client-quotas.ts'
 import { alterUserScramCredentials } from '../../protocol/apis/alter-user-scram-credentials.ts'

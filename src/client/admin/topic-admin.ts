@@ -1,6 +1,6 @@
 /** Operations on an existing topic: adding partitions and deleting its oldest messages. */
 import { createPartitions } from '../../protocol/apis/create-partitions.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { deleteRecords } from '../../protocol/apis/delete-records.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'
 import type { Cluster } from '../cluster/cluster.ts'

@@ -2,7 +2,7 @@
  * The requests behind the `transactions` commands. Coordinators report which transactions exist, and partition leaders
  * report how far each transaction holds back read-committed consumers.
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { describeProducers } from '../../protocol/apis/describe-producers.ts'
 import { describeTransactions } from '../../protocol/apis/describe-transactions.ts'

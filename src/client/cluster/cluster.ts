@@ -1,6 +1,6 @@
 /** Cluster metadata, topic requests, and the pool of connections to the brokers. */
 import { formatAddress, type HostPort } from '../../base/address.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { createTopics } from '../../protocol/apis/create-topics.ts'
 import { deleteTopics } from '../../protocol/apis/delete-topics.ts'

@@ -12,7 +12,7 @@
 import { connect, type Socket } from 'node:net'
 import { formatAddress, type HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { saslAuthenticate } from '../../protocol/apis/sasl-authenticate.ts'
 import { lengthBytes, readResponse, writeRequest } from '../../protocol/client-frame.ts'

@@ -4,9 +4,9 @@
  * tell these cases apart, the client asks for the broker's feature level after the connection was closed.
  */
 import { formatAddress } from '../../base/address.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import { slotsLevel } from '../../base/domain/message-slots.ts'
-import { pendingLevel } from '../../base/domain/pending-level.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { slotsLevel } from '../../domain/message-slots.ts'
+import { pendingLevel } from '../../domain/pending-level.ts'
 import { levelFeature, schedulesLevel } from '../../base/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'

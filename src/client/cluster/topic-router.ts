@@ -1,6 +1,6 @@
 /** Caches topic metadata, and routes requests to partition leaders. */
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { BrokerError, lookupFailure, topicError } from '../errors/broker-error.ts'
 import type { Cluster, SizeLimit, TopicInfo } from './cluster.ts'
 import type { Connection } from './connection.ts'

@@ -2,7 +2,7 @@
  * Produce and Fetch requests, with record batches as opaque bytes. Both identify topics by name, unless they are
  * given topic ids.
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { fetch } from '../../protocol/apis/fetch.ts'
 import { produce } from '../../protocol/apis/produce.ts'
 import { zeroUuid } from '../../protocol/schema.ts'

@@ -1,5 +1,5 @@
 /** The base class of all group consumers: lifecycle, assignment, and pausing and seeking. */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import type { AssignedTopic } from './assignment.ts'
 import { BrokerError } from '../errors/broker-error.ts'
 import type { Assignment, ConsumerLoopOptions } from './consumer-loop.ts'

@@ -9,7 +9,7 @@
  * be running.
  */
 import { setTimeout } from 'node:timers/promises'
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { joinGroup } from '../../protocol/apis/join-group.ts'
 import { leaveGroup } from '../../protocol/apis/leave-group.ts'

@@ -1,5 +1,5 @@
 /** Lists the pending messages of a topic by merging pages from all its partitions in order of due time. */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { delayedList } from '../../protocol/apis/delayed-list.ts'
 import type { Admission } from '../admission.ts'
 import { requestPartition, type PartitionResponse } from '../cluster/partition-request.ts'

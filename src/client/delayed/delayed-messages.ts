@@ -3,8 +3,8 @@
  * into one request.
  */
 import { systemClock } from '../../base/clock.ts'
-import { AppendProblem, appendProblemText } from '../../base/domain/append-problem.ts'
-import { ErrorCode, isRetriable } from '../../base/domain/error-code.ts'
+import { AppendProblem, appendProblemText } from '../../domain/append-problem.ts'
+import { ErrorCode, isRetriable } from '../../domain/error-code.ts'
 import type { ResponseToRead } from '../../protocol/api.ts'
 import { delayedCancel } from '../../protocol/apis/delayed-cancel.ts'
 import { delayedQuery } from '../../protocol/apis/delayed-query.ts'

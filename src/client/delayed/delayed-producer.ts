@@ -1,5 +1,5 @@
 /** The public API for delayed messages. It validates arguments, and the first call loads the implementation. */
-import { delayLevels } from '../../base/domain/delay-levels.ts'
+import { delayLevels } from '../../domain/delay-levels.ts'
 import { scheduleNameProblem } from '../../base/timing/timing.ts'
 import {
   allowedDuration,

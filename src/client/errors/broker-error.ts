@@ -1,5 +1,5 @@
-import { clusterResource, tubeResource } from '../../base/domain/acl.ts'
-import { ErrorCode, errorName, isRetriable } from '../../base/domain/error-code.ts'
+import { clusterResource, tubeResource } from '../../domain/acl.ts'
+import { ErrorCode, errorName, isRetriable } from '../../domain/error-code.ts'
 import { RingMQError, shown } from './error.ts'
 
 /** The errors that persist while a cluster has no majority. */

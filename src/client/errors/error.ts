@@ -1,4 +1,4 @@
-import type { ErrorName } from '../../base/domain/error-code.ts'
+import type { ErrorName } from '../../domain/error-code.ts'
 import { withoutSecrets } from '../../base/text/secrets.ts'
 
 /**

@@ -1,5 +1,5 @@
 /** Lists undecided half messages, one partition after another, in the order in which they were stored. */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { halfState } from '../../protocol/apis/half-state.ts'
 import { requestPartition } from '../cluster/partition-request.ts'
 import { BrokerError } from '../errors/broker-error.ts'

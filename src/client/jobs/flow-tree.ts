@@ -1,6 +1,6 @@
 /** Turns a flow that a user has written as a tree into the list of a put: children first, and the root last. */
-import { jobBounds } from '../../base/domain/job-bounds.ts'
-import { type JobOptions, problemOfJobs } from '../../base/domain/job-options.ts'
+import { jobBounds } from '../../domain/job-bounds.ts'
+import { type JobOptions, problemOfJobs } from '../../domain/job-options.ts'
 
 interface FlowJob extends JobOptions {
   readonly body: Uint8Array

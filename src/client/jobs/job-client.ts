@@ -5,10 +5,10 @@
  * have taken effect.
  */
 import { systemClock } from '../../base/clock.ts'
-import { Operation, ResourceType, tubeResource } from '../../base/domain/acl.ts'
-import { ErrorCode, errorName } from '../../base/domain/error-code.ts'
-import { endlessPauseMs, jobBounds } from '../../base/domain/job-bounds.ts'
-import { hasControlOptions, hasOptions, type JobOptions } from '../../base/domain/job-options.ts'
+import { Operation, ResourceType, tubeResource } from '../../domain/acl.ts'
+import { ErrorCode, errorName } from '../../domain/error-code.ts'
+import { endlessPauseMs, jobBounds } from '../../domain/job-bounds.ts'
+import { hasControlOptions, hasOptions, type JobOptions } from '../../domain/job-options.ts'
 import { securityLevel } from '../../base/versions.ts'
 import type { RequestOf, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { explainAccess } from '../../protocol/apis/explain-access.ts'

@@ -3,8 +3,8 @@
  * connections, and its silence looks like an empty queue. So while a request is slow, the client asks the other
  * replicas in turn for the current leader.
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import { jobsTopic } from '../../base/domain/internal-topics.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { jobsTopic } from '../../domain/internal-topics.ts'
 import { jobTubes } from '../../protocol/apis/job-tubes.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import { ClosedError } from '../errors/connection-error.ts'

@@ -1,6 +1,6 @@
 /** Sends requests to the leader of the job queue, and retries them after a leader change or a lost response. */
-import { tubeResource } from '../../base/domain/acl.ts'
-import { ErrorCode, errorName } from '../../base/domain/error-code.ts'
+import { tubeResource } from '../../domain/acl.ts'
+import { ErrorCode, errorName } from '../../domain/error-code.ts'
 import { jobControlLevel, schedulesLevel } from '../../base/versions.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import type { Cluster } from '../cluster/cluster.ts'

@@ -2,7 +2,7 @@
  * Asks a broker for the cluster's feature level before the first request that needs results, flows or limits. An older
  * broker would close the connection on such a request, and leave the outcome of the other puts on it unknown.
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { levelFeature, schedulesLevel } from '../../base/versions.ts'
 import { apiVersions, ownSoftware } from '../../protocol/apis/api-versions.ts'
 import { controlLevelProblem, jobLevelProblem } from '../../protocol/jobs.ts'

@@ -10,8 +10,8 @@
  * same happens when the topic was recreated, which shows because batches name the topic by its id.
  */
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import { slotCount, slotOf, slotPartitionsMax } from '../../base/domain/message-slots.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { slotCount, slotOf, slotPartitionsMax } from '../../domain/message-slots.ts'
 import { orderedSlots } from '../../protocol/apis/ordered-slots.ts'
 import type { Connection } from '../cluster/connection.ts'
 import { BrokerError, checkTopic } from '../errors/broker-error.ts'

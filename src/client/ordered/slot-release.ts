@@ -6,7 +6,7 @@
  * group must have read to the end, and the messages must be gone, or a consumer group that starts later would read the
  * old and the new partition side by side. Whichever step fails, all slots keep their partitions.
  */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { schedulesLevel } from '../../base/versions.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { orderedRelease, ReleaseStep } from '../../protocol/apis/ordered-release.ts'

@@ -21,7 +21,7 @@
  *   stored. The rest are resent in the next epoch, which makes the partition reject late batches of the old one.
  */
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { ProducerIdentity } from '../cluster/cluster.ts'
 import { BatchBuilder, codecFor, type MarkBatch } from './batch-builder.ts'

@@ -12,7 +12,7 @@
  */
 import { setTimeout } from 'node:timers/promises'
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import type { AssignedPartition } from '../consumer/assignment.ts'
 import { BrokerError, brokerError, check } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'

@@ -1,5 +1,5 @@
 /** The implementation of a `Reader`. It reads a topic from a given position, and resumes there after a failure. */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import type { Admission } from '../admission.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import type { Cluster, TopicInfo } from '../cluster/cluster.ts'

@@ -1,5 +1,5 @@
 /** Wires up the components of a retrying consumer. */
-import { ErrorCode, type ErrorName } from '../../base/domain/error-code.ts'
+import { ErrorCode, type ErrorName } from '../../domain/error-code.ts'
 import type { ConsumerLoopOptions } from '../consumer/consumer-loop.ts'
 import type { RunSignals } from '../runs.ts'
 import { BrokerError, isDenial } from '../errors/broker-error.ts'

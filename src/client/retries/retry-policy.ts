@@ -1,6 +1,6 @@
 /** The retry policy for failed messages, and its validation. */
 import { backOffMs } from '../../base/back-off.ts'
-import { retrySuffix } from '../../base/domain/dead-letters.ts'
+import { retrySuffix } from '../../domain/dead-letters.ts'
 import { allowedDuration, type Duration, durationMs, optionsProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 

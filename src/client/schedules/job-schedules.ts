@@ -1,5 +1,5 @@
 /** The requests for the schedules of a cluster's job queue. A name is unique in its tube. */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import type { Timing } from '../../base/timing/timing.ts'
 import type { RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { scheduleControl } from '../../protocol/apis/schedule-control.ts'

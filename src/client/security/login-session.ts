@@ -5,7 +5,7 @@
  */
 import type { HostPort } from '../../base/address.ts'
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode, errorName } from '../../base/domain/error-code.ts'
+import { ErrorCode, errorName } from '../../domain/error-code.ts'
 import type { AnyApi, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { saslAuthenticate } from '../../protocol/apis/sasl-authenticate.ts'
 import { saslHandshake } from '../../protocol/apis/sasl-handshake.ts'

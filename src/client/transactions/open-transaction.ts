@@ -1,5 +1,5 @@
 /** Sends the messages of one transaction in order, batched by partition, and stops at the first failure. */
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { zeroUuid } from '../../protocol/schema.ts'
 import type { Admission } from '../admission.ts'
 import { durationMs, type HeaderValue } from '../arguments.ts'

@@ -13,8 +13,8 @@
  * ```
  */
 import { systemClock } from '../../base/clock.ts'
-import { ErrorCode, isRetriable } from '../../base/domain/error-code.ts'
-import { transactionsTopic } from '../../base/domain/internal-topics.ts'
+import { ErrorCode, isRetriable } from '../../domain/error-code.ts'
+import { transactionsTopic } from '../../domain/internal-topics.ts'
 import { levelFeature } from '../../base/versions.ts'
 import { addOffsetsToTxn } from '../../protocol/apis/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../protocol/apis/add-partitions-to-txn.ts'

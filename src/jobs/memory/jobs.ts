@@ -1,7 +1,7 @@
 /** The jobs of a storage in memory: their changes of state, their results, and the bytes that they take. */
 import type { Clock } from '../../base/clock.ts'
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
-import { stacksBytesMax } from '../bounds.ts'
+import { stacksBytesMax } from '../storage/bounds.ts'
 import {
   admitResult,
   cancel,
@@ -15,10 +15,10 @@ import {
   type JobNodes,
   type Move,
   type NodeState
-} from '../flow-rules.ts'
+} from '../storage/flow-rules.ts'
 import { type Extras, MemoryTopic, type Row } from './topic.ts'
-import { type NewJob, type Outcome, sweepJobsMax } from '../storage.ts'
-import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../storage-features.ts'
+import { type NewJob, type Outcome, sweepJobsMax } from '../storage/storage.ts'
+import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../storage/storage-features.ts'
 
 export interface MemoryNode extends JobNode {
   readonly row: Row

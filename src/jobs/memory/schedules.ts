@@ -1,13 +1,13 @@
 /** The schedules of a storage in memory. They follow the wall clock, unlike its jobs. */
 import type { Clock } from '../../base/clock.ts'
 import { Heap, type HeapItem } from '../../base/collections/heap.ts'
-import type { ScheduledJobs } from '../../base/domain/scheduled-jobs.ts'
+import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
 import { skewMsMax } from '../../base/timing/timetable.ts'
-import type { JobNode } from '../flow-rules.ts'
+import type { JobNode } from '../storage/flow-rules.ts'
 import type { ScheduleStore } from '../schedules/local-schedules.ts'
 import type { Schedule, Template } from '../schedules/schedule.ts'
 import { sweepStepsMax } from '../schedules/ticking.ts'
-import type { NewFlowJob } from '../storage-features.ts'
+import type { NewFlowJob } from '../storage/storage-features.ts'
 import { bytesOf, type MemoryJobs } from './jobs.ts'
 
 /** Its rank is the next tick, or Infinity during a pause. */

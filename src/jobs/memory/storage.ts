@@ -1,11 +1,11 @@
 /** Stores jobs in the memory of one process. */
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { isBefore } from '../../base/collections/heap.ts'
-import { jobBounds } from '../../base/domain/job-bounds.ts'
+import { jobBounds } from '../../domain/job-bounds.ts'
 import type { Size } from '../../client/arguments.ts'
 import { RingMQError } from '../../client/errors/error.ts'
-import { checkedBytes, checkOptions } from '../arguments.ts'
-import { limitedTopicsMax, tooManyPauses } from '../bounds.ts'
+import { checkedBytes, checkOptions } from '../queue/arguments.ts'
+import { limitedTopicsMax, tooManyPauses } from '../storage/bounds.ts'
 import {
   charged,
   claimFairly,
@@ -18,9 +18,9 @@ import {
   tooManyLimits,
   unlimited,
   withLimits
-} from '../fair-claim.ts'
-import { cancel, childrenOf, isFinished, type Move, settle, statusOf, withOptions } from '../flow-rules.ts'
-import { searchStep } from '../search-step.ts'
+} from '../storage/fair-claim.ts'
+import { cancel, childrenOf, isFinished, type Move, settle, statusOf, withOptions } from '../storage/flow-rules.ts'
+import { searchStep } from '../storage/search-step.ts'
 import { bytesOf, MemoryJobs } from './jobs.ts'
 import { LocalSchedules } from '../schedules/local-schedules.ts'
 import { MemorySchedules } from './schedules.ts'
@@ -36,8 +36,8 @@ import {
   seenState,
   type StoredJob,
   sweepJobsMax
-} from '../storage.ts'
-import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage-control.ts'
+} from '../storage/storage.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage/storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -46,7 +46,7 @@ import type {
   StoredChild,
   StoredLimits,
   StoredStatus
-} from '../storage-features.ts'
+} from '../storage/storage-features.ts'
 
 /** Options of `new MemoryStorage()`. */
 export interface MemoryStorageOptions {

@@ -1,8 +1,8 @@
 /** The jobs of one topic in memory, ordered by state and by key. */
 import { Heap, type HeapItem, isBefore } from '../../base/collections/heap.ts'
-import type { Lane } from '../fair-claim.ts'
-import type { JobNode, NodeState } from '../flow-rules.ts'
-import type { JobCounts, JobState } from '../storage.ts'
+import type { Lane } from '../storage/fair-claim.ts'
+import type { JobNode, NodeState } from '../storage/flow-rules.ts'
+import type { JobCounts, JobState } from '../storage/storage.ts'
 
 /** The fields that only some jobs have. In them, 0 and the empty text mean none. */
 export interface Extras extends Pick<JobNode, 'keepMs' | 'parent' | 'policy'> {

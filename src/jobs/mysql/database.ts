@@ -5,7 +5,7 @@
  */
 import { type InTime, isRetriable, retrying } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
-import { isCertificateProblem, messageOf } from '../connection-problems.ts'
+import { isCertificateProblem, messageOf } from '../storage/connection-problems.ts'
 import {
   type ConnectionOptions,
   loadMySQL2,

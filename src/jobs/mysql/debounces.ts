@@ -17,7 +17,7 @@ import type { MySQLDatabase } from './database.ts'
 import { deleteStatement, unblockStatement } from './moves.ts'
 import type { MySQLResults } from './results.ts'
 import { type MySQLTables, now } from './tables.ts'
-import { type NewJob, sweepJobsMax } from '../storage.ts'
+import { type NewJob, sweepJobsMax } from '../storage/storage.ts'
 
 /** Jobs that a transaction has just inserted as blocked. */
 interface DebouncedPut {

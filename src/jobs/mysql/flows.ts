@@ -9,14 +9,14 @@
 import { idsOf, type Session } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import type { MySQLDebounces } from './debounces.ts'
-import { appliesToBlocked, endingOf } from '../flow-rules.ts'
+import { appliesToBlocked, endingOf } from '../storage/flow-rules.ts'
 import { deleteStatement, moveStatement, type Sql, unblockStatement } from './moves.ts'
 import type { MySQLPuts } from './puts.ts'
 import type { Ending, MySQLResults } from './results.ts'
 import type { Kind, MySQLTables } from './tables.ts'
-import type { AddedJob } from '../storage-control.ts'
-import type { ChildFailurePolicy, NewFlowJob } from '../storage-features.ts'
-import type { Outcome } from '../storage.ts'
+import type { AddedJob } from '../storage/storage-control.ts'
+import type { ChildFailurePolicy, NewFlowJob } from '../storage/storage-features.ts'
+import type { Outcome } from '../storage/storage.ts'
 
 /** A job's place in its flow, which never changes. */
 interface Place {

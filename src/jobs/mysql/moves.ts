@@ -2,7 +2,7 @@
 import type { Value } from './connection.ts'
 import { packStack } from './stacks.ts'
 import { type MySQLTables, now } from './tables.ts'
-import { isPostponed, type Outcome } from '../storage.ts'
+import { isPostponed, type Outcome } from '../storage/storage.ts'
 
 /** A statement or a part of one, with the values of its placeholders. */
 export type Sql = readonly [sql: string, values: readonly Value[]]

@@ -1,6 +1,6 @@
 /** The paused topics of MySQL. Claims read them within their own statements, which costs no round trip. */
-import { jobBounds } from '../../base/domain/job-bounds.ts'
-import { tooManyPauses } from '../bounds.ts'
+import { jobBounds } from '../../domain/job-bounds.ts'
+import { tooManyPauses } from '../storage/bounds.ts'
 import type { MySQLDatabase } from './database.ts'
 import type { MySQLTables } from './tables.ts'
 

@@ -6,8 +6,8 @@ import type { MySQLDatabase } from './database.ts'
 import { debounceKeyOf, type MySQLDebounces } from './debounces.ts'
 import type { Sql } from './moves.ts'
 import { type Kind, type MySQLTables, now } from './tables.ts'
-import type { AddedJob } from '../storage-control.ts'
-import type { NewJob } from '../storage.ts'
+import type { AddedJob } from '../storage/storage-control.ts'
+import type { NewJob } from '../storage/storage.ts'
 
 export interface JobRow extends NewJob {
   /** Given for the jobs of a flow. */

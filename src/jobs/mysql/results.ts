@@ -6,12 +6,12 @@
  * The totals are spread over several rows, or all completions would wait for each other's commit. Completions that run
  * at once do not see each other, so each may exceed the budget by its own result.
  */
-import { resultsBytesMax, resultsMax } from '../bounds.ts'
+import { resultsBytesMax, resultsMax } from '../storage/bounds.ts'
 import type { Session } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import { deleteStatement } from './moves.ts'
 import { type MySQLTables, now } from './tables.ts'
-import { sweepJobsMax } from '../storage.ts'
+import { sweepJobsMax } from '../storage/storage.ts'
 
 /** How jobs finish. Only a single job can have a result or an error. */
 export interface Ending {

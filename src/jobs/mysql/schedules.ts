@@ -21,8 +21,8 @@ import {
   withPause
 } from '../schedules/schedule.ts'
 import { runOf, sweepStepsMax, Ticking } from '../schedules/ticking.ts'
-import type { StoredSchedule } from '../storage-control.ts'
-import type { NewSchedule, SeenSchedule } from '../storage-features.ts'
+import type { StoredSchedule } from '../storage/storage-control.ts'
+import type { NewSchedule, SeenSchedule } from '../storage/storage-features.ts'
 import type { Row, Session, Value } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import type { MySQLFlows } from './flows.ts'

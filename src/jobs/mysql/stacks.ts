@@ -6,7 +6,7 @@
  * budget by what the others store within a few seconds.
  */
 import { systemClock } from '../../base/clock.ts'
-import { jobBounds } from '../../base/domain/job-bounds.ts'
+import { jobBounds } from '../../domain/job-bounds.ts'
 import type { Row } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import type { MySQLTables } from './tables.ts'

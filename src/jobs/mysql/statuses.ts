@@ -2,9 +2,9 @@
 import { idsOf, type Row, type Session } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import { type MySQLTables, now } from './tables.ts'
-import type { StatusState, StoredChild, StoredStatus } from '../storage-features.ts'
-import type { JobCounts, JobState } from '../storage.ts'
-import { TurnBatch } from '../turn-batch.ts'
+import type { StatusState, StoredChild, StoredStatus } from '../storage/storage-features.ts'
+import type { JobCounts, JobState } from '../storage/storage.ts'
+import { TurnBatch } from '../queue/turn-batch.ts'
 
 /** A status, with the job's id and topic. */
 type Statuses = Map<number, StoredChild>

@@ -8,10 +8,10 @@
  */
 import type { Duration } from '../../client/arguments.ts'
 import { invalidArgument, type RingMQError } from '../../client/errors/error.ts'
-import { checkedCount, checkedTimeout, checkOptions } from '../arguments.ts'
-import { CallRounds } from '../call-rounds.ts'
-import { parsedUrl } from '../connection-problems.ts'
-import { isFinished } from '../flow-rules.ts'
+import { checkedCount, checkedTimeout, checkOptions } from '../queue/arguments.ts'
+import { CallRounds } from '../storage/call-rounds.ts'
+import { parsedUrl } from '../storage/connection-problems.ts'
+import { isFinished } from '../storage/flow-rules.ts'
 import { heldBy } from './moves.ts'
 import type { Session } from './connection.ts'
 import { MySQLDatabase } from './database.ts'
@@ -26,7 +26,7 @@ import { MySQLStatuses } from './statuses.ts'
 import { MySQLSweeps } from './sweeps.ts'
 import { MySQLTables, now } from './tables.ts'
 import { MySQLViews, storedJob } from './views.ts'
-import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage-control.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage/storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -34,9 +34,18 @@ import type {
   SeenSchedule,
   StoredChild,
   StoredStatus
-} from '../storage-features.ts'
-import type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from '../storage.ts'
-import { SuccessorWatch } from '../successor-watch.ts'
+} from '../storage/storage-features.ts'
+import type {
+  JobCounts,
+  JobKey,
+  JobState,
+  JobStorage,
+  NewJob,
+  Outcome,
+  SeenJob,
+  StoredJob
+} from '../storage/storage.ts'
+import { SuccessorWatch } from '../storage/successor-watch.ts'
 
 /** Options of `new MySQLStorage()`. */
 export interface MySQLStorageOptions {

@@ -6,7 +6,7 @@ import type { MySQLFlows } from './flows.ts'
 import type { MySQLResults } from './results.ts'
 import type { MySQLSchedules } from './schedules.ts'
 import { type MySQLTables, now } from './tables.ts'
-import { expiredText, sweepJobsMax } from '../storage.ts'
+import { expiredText, sweepJobsMax } from '../storage/storage.ts'
 
 const isTimed = "state IN ('delayed', 'reserved')"
 const isDue = `${isTimed} AND sort_key <= ${now}`

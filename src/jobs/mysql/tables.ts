@@ -7,7 +7,7 @@
  */
 import { RingMQError } from '../../client/errors/error.ts'
 import type { MySQLDatabase } from './database.ts'
-import type { NewJob } from '../storage.ts'
+import type { NewJob } from '../storage/storage.ts'
 
 /** The database's clock, in milliseconds since 1970, whatever the time zone is. */
 export const now = "(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)"

@@ -1,13 +1,13 @@
 /** Reads jobs in MySQL without reserving them. */
-import { searchBounds } from '../../base/domain/job-search.ts'
+import { searchBounds } from '../../domain/job-search.ts'
 import { tickOfRunKey } from '../../base/timing/timing.ts'
 import { idsOf, type Row, type Value } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import { stackOf } from './stacks.ts'
 import { type MySQLTables, now } from './tables.ts'
-import { matching } from '../search-step.ts'
-import type { JobSearch, SearchPage } from '../storage-control.ts'
-import { type JobState, type SeenJob, seenState, type StoredJob } from '../storage.ts'
+import { matching } from '../storage/search-step.ts'
+import type { JobSearch, SearchPage } from '../storage/storage-control.ts'
+import { type JobState, type SeenJob, seenState, type StoredJob } from '../storage/storage.ts'
 
 /** The server reads a body to measure it, so a search measures few at a time. */
 const measuredJobsMax = 50

@@ -10,7 +10,7 @@ import { systemClock } from '../../base/clock.ts'
 import { beforeDeadline, retryDelayMs, startDeadline } from '../../client/deadlines.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { sleep } from '../../client/timers.ts'
-import { isCertificateProblem, messageOf } from '../connection-problems.ts'
+import { isCertificateProblem, messageOf } from '../storage/connection-problems.ts'
 import { keyNames } from './lua.ts'
 import { scripts } from './scripts.ts'
 

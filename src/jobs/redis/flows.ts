@@ -16,7 +16,7 @@
  * makes a change with all that follows from it, so the counts cannot go wrong.
  */
 import { putting, script } from './lua.ts'
-import { sweepJobsMax } from '../storage.ts'
+import { sweepJobsMax } from '../storage/storage.ts'
 
 /** The memory that a finished job takes without its result. It counts towards the budget. */
 export const finishedJobBytes = 400

@@ -8,9 +8,9 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { RingMQError } from '../../client/errors/error.ts'
-import { resultsBytesMax, resultsMax, stacksBytesMax } from '../bounds.ts'
+import { resultsBytesMax, resultsMax, stacksBytesMax } from '../storage/bounds.ts'
 import { type RedisTopics, textOf } from './topics.ts'
-import type { StatusState, StoredChild, StoredStatus } from '../storage-features.ts'
+import type { StatusState, StoredChild, StoredStatus } from '../storage/storage-features.ts'
 
 /** The schema version from the first use of results, flows or schedules on. Before that, none is stored. */
 const version = 2

@@ -25,8 +25,8 @@ import {
   withPause
 } from '../schedules/schedule.ts'
 import { runOf, Ticking } from '../schedules/ticking.ts'
-import type { StoredSchedule } from '../storage-control.ts'
-import type { NewSchedule, SeenSchedule } from '../storage-features.ts'
+import type { StoredSchedule } from '../storage/storage-control.ts'
+import type { NewSchedule, SeenSchedule } from '../storage/storage-features.ts'
 import { keyIsTaken } from './schedule-scripts.ts'
 import type { Argument, RedisTopics } from './topics.ts'
 import { flowWords } from './words.ts'

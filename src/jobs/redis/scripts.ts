@@ -3,13 +3,13 @@
  * is out of memory. A script defines the functions for results and flows only once it has met such a job, because
  * defining them costs time in each call.
  */
-import { searchBounds } from '../../base/domain/job-search.ts'
-import { resultsMax } from '../bounds.ts'
+import { searchBounds } from '../../domain/job-search.ts'
+import { resultsMax } from '../storage/bounds.ts'
 import { controlling, controlScripts } from './control.ts'
 import { finishedJobBytes, finishing, flowScripts } from './flows.ts'
 import { putting, removing, script } from './lua.ts'
 import { findingDue, scheduleScripts } from './schedule-scripts.ts'
-import { expiredText, sweepJobsMax } from '../storage.ts'
+import { expiredText, sweepJobsMax } from '../storage/storage.ts'
 
 /** The responses of `sweep` that are not a time. */
 export const Swept = { nothingWaits: -1, schedulesAreDue: -2 } as const

@@ -4,9 +4,9 @@
  */
 import type { Duration } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
-import { checkedTimeout, checkOptions } from '../arguments.ts'
-import { tooManyPauses } from '../bounds.ts'
-import { parsedUrl } from '../connection-problems.ts'
+import { checkedTimeout, checkOptions } from '../queue/arguments.ts'
+import { tooManyPauses } from '../storage/bounds.ts'
+import { parsedUrl } from '../storage/connection-problems.ts'
 import { RedisConnection, type RedisConnectionOptions } from './connection.ts'
 import { admittingPause } from './control.ts'
 import { type PolledJob, RedisResults } from './results.ts'
@@ -15,8 +15,8 @@ import { RedisSchedules } from './schedules.ts'
 import { Swept } from './scripts.ts'
 import { type Argument, RedisTopics, textOf } from './topics.ts'
 import { flowWords, jobWords, seenJob, storedJob } from './words.ts'
-import { matching } from '../search-step.ts'
-import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage-control.ts'
+import { matching } from '../storage/search-step.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage/storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -24,7 +24,7 @@ import type {
   SeenSchedule,
   StoredChild,
   StoredStatus
-} from '../storage-features.ts'
+} from '../storage/storage-features.ts'
 import {
   isPostponed,
   type JobCounts,
@@ -35,9 +35,9 @@ import {
   type Outcome,
   type SeenJob,
   type StoredJob
-} from '../storage.ts'
-import { SuccessorWatch } from '../successor-watch.ts'
-import { TurnBatch } from '../turn-batch.ts'
+} from '../storage/storage.ts'
+import { SuccessorWatch } from '../storage/successor-watch.ts'
+import { TurnBatch } from '../queue/turn-batch.ts'
 
 /** Options of `new RedisStorage()`. */
 export interface RedisStorageOptions {

@@ -1,8 +1,8 @@
 /** Converts jobs to the arguments of the Redis scripts, and their responses to jobs. */
 import { tickOfRunKey } from '../../base/timing/timing.ts'
 import { type Argument, type RedisTopics, textOf } from './topics.ts'
-import type { ChildFailurePolicy, NewFlowJob } from '../storage-features.ts'
-import { type JobState, type NewJob, type SeenJob, seenState, type StoredJob } from '../storage.ts'
+import type { ChildFailurePolicy, NewFlowJob } from '../storage/storage-features.ts'
+import { type JobState, type NewJob, type SeenJob, seenState, type StoredJob } from '../storage/storage.ts'
 
 /** Returns what the Lua function `jobAt` reads. */
 export function jobWords (topics: RedisTopics, job: NewJob, id: number): Argument[] {

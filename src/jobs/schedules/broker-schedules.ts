@@ -1,9 +1,9 @@
 /** Converts schedules between the library's form and that of the brokers' client. */
 import { bufferOf } from '../../base/buffers.ts'
 import type { JobSchedule, ScheduledJob } from '../../client/schedules/job-schedules.ts'
-import { tubeOf } from '../broker-jobs.ts'
-import type { StoredSchedule } from '../storage-control.ts'
-import type { NewSchedule, SeenSchedule } from '../storage-features.ts'
+import { tubeOf } from '../broker/broker-jobs.ts'
+import type { StoredSchedule } from '../storage/storage-control.ts'
+import type { NewSchedule, SeenSchedule } from '../storage/storage-features.ts'
 
 const inTube = <Job extends { topic: string }>({ topic, ...job }: Job) => ({ ...job, tube: tubeOf(topic) })
 const inTopic = <Job extends ScheduledJob>({ tube, body, ...job }: Job) => ({

@@ -1,10 +1,10 @@
 /** The schedules of the storages whose calls are synchronous and atomic: memory and SQLite. */
-import type { ScheduledJobs } from '../../base/domain/scheduled-jobs.ts'
+import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
 import { afterRun, planTrigger } from '../../base/timing/progression.ts'
 import { schedulesMax } from '../../base/timing/timing.ts'
-import { isFinished, type JobNode } from '../flow-rules.ts'
-import type { StoredSchedule } from '../storage-control.ts'
-import type { NewFlowJob, NewSchedule, SeenSchedule } from '../storage-features.ts'
+import { isFinished, type JobNode } from '../storage/flow-rules.ts'
+import type { StoredSchedule } from '../storage/storage-control.ts'
+import type { NewFlowJob, NewSchedule, SeenSchedule } from '../storage/storage-features.ts'
 import { freeId } from './rows.ts'
 import {
   chosen,

@@ -1,12 +1,12 @@
 /** A schedule in one of the library's own storages, and what setting, finding and pausing it mean in all of them. */
-import { packedProblem, packJobs, type ScheduledJobs, unpackJobs } from '../../base/domain/scheduled-jobs.ts'
+import { packedProblem, packJobs, type ScheduledJobs, unpackJobs } from '../../domain/scheduled-jobs.ts'
 import { afterPause, afterSet, type Progression, upcoming } from '../../base/timing/progression.ts'
 import { Timetable } from '../../base/timing/timetable.ts'
 import { ambiguityText, namesakeText, schedulesMax } from '../../base/timing/timing.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import { warnOnce } from '../../client/warnings.ts'
-import type { StoredSchedule } from '../storage-control.ts'
-import type { NewFlowJob, NewSchedule, SeenSchedule } from '../storage-features.ts'
+import type { StoredSchedule } from '../storage/storage-control.ts'
+import type { NewFlowJob, NewSchedule, SeenSchedule } from '../storage/storage-features.ts'
 
 export interface Schedule extends Progression {
   /** Unique in the storage: the name or, if another topic had that first, an alias (rows.ts). */

@@ -1,10 +1,10 @@
 /** What the sweeps of the library's own storages share: their pace, their warnings, and the jobs of a run. */
-import type { ScheduledJobs } from '../../base/domain/scheduled-jobs.ts'
+import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
 import { clockProblem, missedProblem, outageMsMin, type Plan, planStep } from '../../base/timing/progression.ts'
 import { runKey } from '../../base/timing/timing.ts'
 import type { RingMQError } from '../../client/errors/error.ts'
 import { warnOnce } from '../../client/warnings.ts'
-import type { NewFlowJob } from '../storage-features.ts'
+import type { NewFlowJob } from '../storage/storage-features.ts'
 import { jobsOf, type Schedule, type Template } from './schedule.ts'
 
 /** Limits the steps of one sweep, because a cron expression takes a fraction of a millisecond for each. */

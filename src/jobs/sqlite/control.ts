@@ -2,13 +2,13 @@
  * Pauses, and the sweeps that debounce and `keepFailedMs` need in a SQLite file. Workers of older versions ignore all
  * three, so the sweeps also repair what those leave behind.
  */
-import { jobBounds } from '../../base/domain/job-bounds.ts'
-import { tooManyPauses } from '../bounds.ts'
-import { cancel } from '../flow-rules.ts'
+import { jobBounds } from '../../domain/job-bounds.ts'
+import { tooManyPauses } from '../storage/bounds.ts'
+import { cancel } from '../storage/flow-rules.ts'
 import { limit, type SQLiteFile } from './file.ts'
 import type { Head, SQLiteJobs } from './jobs.ts'
 import type { SQLiteNodes } from './nodes.ts'
-import { sweepJobsMax } from '../storage.ts'
+import { sweepJobsMax } from '../storage/storage.ts'
 
 const expiring = "state = 'buried' AND keep_failed_ms IS NOT NULL"
 

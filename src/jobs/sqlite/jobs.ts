@@ -8,11 +8,11 @@
  */
 import { bufferOf } from '../../base/buffers.ts'
 import type { Clock } from '../../base/clock.ts'
-import { jobBounds } from '../../base/domain/job-bounds.ts'
-import { searchBounds } from '../../base/domain/job-search.ts'
-import { stacksBytesMax } from '../bounds.ts'
-import { isFinished, type NodeState, withOptions } from '../flow-rules.ts'
-import { searchStep } from '../search-step.ts'
+import { jobBounds } from '../../domain/job-bounds.ts'
+import { searchBounds } from '../../domain/job-search.ts'
+import { stacksBytesMax } from '../storage/bounds.ts'
+import { isFinished, type NodeState, withOptions } from '../storage/flow-rules.ts'
+import { searchStep } from '../storage/search-step.ts'
 import { limit, type SQLiteFile, type SQLValue } from './file.ts'
 import {
   expiredText,
@@ -25,8 +25,8 @@ import {
   seenState,
   type StoredJob,
   sweepJobsMax
-} from '../storage.ts'
-import type { JobSearch, SearchPage } from '../storage-control.ts'
+} from '../storage/storage.ts'
+import type { JobSearch, SearchPage } from '../storage/storage-control.ts'
 
 export type RowState = NodeState | 'keyed'
 

@@ -1,6 +1,6 @@
 /** The keys and limits in a SQLite file. `ringmq_lanes` has a row for each key that has ready jobs. */
 import type { RecentStarts } from '../../base/rate-window.ts'
-import { limitedTopicsMax } from '../bounds.ts'
+import { limitedTopicsMax } from '../storage/bounds.ts'
 import {
   charged,
   claimFairly,
@@ -13,11 +13,11 @@ import {
   tooManyLimits,
   unlimited,
   withLimits
-} from '../fair-claim.ts'
+} from '../storage/fair-claim.ts'
 import type { SQLiteFile } from './file.ts'
 import type { Head, SQLiteJobs } from './jobs.ts'
-import type { StoredJob } from '../storage.ts'
-import type { StoredLimits } from '../storage-features.ts'
+import type { StoredJob } from '../storage/storage.ts'
+import type { StoredLimits } from '../storage/storage-features.ts'
 
 export class SQLiteLimits {
   readonly #file: SQLiteFile

@@ -11,12 +11,12 @@ import {
   type JobNodes,
   type Move,
   settle
-} from '../flow-rules.ts'
+} from '../storage/flow-rules.ts'
 import { limit, type SQLiteFile } from './file.ts'
 import type { Head, SQLiteJobs } from './jobs.ts'
 import type { SQLiteLimits } from './limits.ts'
-import { type NewJob, type Outcome, sweepJobsMax } from '../storage.ts'
-import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../storage-features.ts'
+import { type NewJob, type Outcome, sweepJobsMax } from '../storage/storage.ts'
+import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../storage/storage-features.ts'
 
 export interface SQLiteNode extends JobNode {
   readonly key: string

@@ -2,13 +2,13 @@
  * The schedules in a SQLite file. Whichever process sweeps first takes a step, in the transaction that puts its job.
  */
 import { bufferOf } from '../../base/buffers.ts'
-import type { ScheduledJobs } from '../../base/domain/scheduled-jobs.ts'
-import type { JobNode } from '../flow-rules.ts'
+import type { ScheduledJobs } from '../../domain/scheduled-jobs.ts'
+import type { JobNode } from '../storage/flow-rules.ts'
 import type { ScheduleStore } from '../schedules/local-schedules.ts'
 import { aliasRange, dueRanges, rowOf, scheduleOf, type ScheduleRow, shiftMs } from '../schedules/rows.ts'
 import type { Schedule, Template } from '../schedules/schedule.ts'
 import { sweepStepsMax } from '../schedules/ticking.ts'
-import type { NewFlowJob } from '../storage-features.ts'
+import type { NewFlowJob } from '../storage/storage-features.ts'
 import type { SQLiteFile } from './file.ts'
 import type { SQLiteJobs } from './jobs.ts'
 import type { SQLiteNodes } from './nodes.ts'

@@ -3,12 +3,12 @@
  * optional features, its calls run only the statements of jobs.ts.
  */
 import { type Clock, systemClock } from '../../base/clock.ts'
-import { expandHome, homeWarning } from '../../base/config/home-path.ts'
+import { expandHome, homeWarning } from '../../config/home-path.ts'
 import type { Duration, Size } from '../../client/arguments.ts'
 import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
-import { checkedBytes, checkedTimeout, checkOptions } from '../arguments.ts'
-import { expiredOutcome } from '../fair-claim.ts'
-import { cancel, childrenOf, isFinished, settle, statusOf } from '../flow-rules.ts'
+import { checkedBytes, checkedTimeout, checkOptions } from '../queue/arguments.ts'
+import { expiredOutcome } from '../storage/fair-claim.ts'
+import { cancel, childrenOf, isFinished, settle, statusOf } from '../storage/flow-rules.ts'
 import { SQLiteControl } from './control.ts'
 import { SQLiteFile } from './file.ts'
 import { SQLiteJobs } from './jobs.ts'
@@ -26,8 +26,8 @@ import {
   type SeenJob,
   type StoredJob,
   sweepJobsMax
-} from '../storage.ts'
-import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage-control.ts'
+} from '../storage/storage.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage/storage-control.ts'
 import type {
   ChildFailurePolicy,
   NewFlowJob,
@@ -36,8 +36,8 @@ import type {
   StoredChild,
   StoredLimits,
   StoredStatus
-} from '../storage-features.ts'
-import { SuccessorWatch } from '../successor-watch.ts'
+} from '../storage/storage-features.ts'
+import { SuccessorWatch } from '../storage/successor-watch.ts'
 
 /** Options of `new SQLiteStorage()`. */
 export interface SQLiteStorageOptions {

@@ -12,10 +12,10 @@
  * The file index invalidates the old records of a reused file, and the salt keeps a message from posing as a record.
  */
 import { join } from 'node:path'
-import type { Offset } from '../../base/domain/ids.ts'
+import type { Offset } from '../../base/ids.ts'
 import { crc32c } from '../../base/encoding/crc32c.ts'
 import type { Disk } from '../../disk/disk.ts'
-import { offsetName } from '../segment.ts'
+import { offsetName } from '../segments/segment.ts'
 
 /** Records share no block, so a torn write cannot damage an earlier record. */
 export const blockBytes = 4096

@@ -4,8 +4,8 @@
  */
 import { syncFile } from '../../disk/checked-file.ts'
 import type { Disk } from '../../disk/disk.ts'
-import type { LogDamage } from '../recovery.ts'
-import { segmentPath } from '../segment.ts'
+import type { LogDamage } from '../recovery/recovery.ts'
+import { segmentPath } from '../segments/segment.ts'
 import { listJournals, removeTicket, type TicketName, ticketPath, ticketsOf } from './journal-format.ts'
 import type { FindGroups, TicketGroups } from './journal-indexes.ts'
 

@@ -9,7 +9,7 @@
  * A journal ends at its first failure. It then writes and reuses nothing more, so that it keeps every group that a log
  * may have lost.
  */
-import type { Offset } from '../../base/domain/ids.ts'
+import type { Offset } from '../../base/ids.ts'
 import { syncFile, writeAt } from '../../disk/checked-file.ts'
 import type { Disk, DiskFile } from '../../disk/disk.ts'
 import { filesMax, journalPath, paddedBytes, RecordBuilder, saltOf, type TicketName } from './journal-format.ts'

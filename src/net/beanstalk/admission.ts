@@ -2,7 +2,7 @@
  * Identifies beanstalkd clients while security is not off. The protocol has no login, and an added command would break
  * every existing client, so the principal comes from a client certificate or from the listener.
  */
-import type { ListenerConfig } from '../../base/config/listeners.ts'
+import type { ListenerConfig } from '../../config/listeners.ts'
 import { insecureKinds } from '../../security/audit.ts'
 import { adminPrincipal, type Caller } from '../../security/caller.ts'
 import type { Connection } from '../connection.ts'

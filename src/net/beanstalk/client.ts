@@ -7,7 +7,7 @@
  * command waits for the responses to the commands before it.
  */
 import type { ClaimedJob, JobDone, JobsClaimed, JobState, RetryToken } from '../../actors/jobs/messages.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import { ResponseQueue, type OpenCommand } from './response-queue.ts'

@@ -2,8 +2,8 @@
  * The right that each beanstalkd command needs, and the check on the way to the leader. A denied command gets
  * `NOT_PERMITTED`. A command that names a job's id gets `NOT_FOUND` instead, so that it does not reveal the job.
  */
-import { clusterResource, Operation, ResourceType, tubeResource } from '../../base/domain/acl.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { clusterResource, Operation, ResourceType, tubeResource } from '../../domain/acl.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import type { Reply, RequestBody } from '../../runtime/actor.ts'
 import type { ClaimJobs, JobDone } from '../../actors/jobs/messages.ts'
 import type { Audit } from '../../security/audit.ts'

@@ -11,9 +11,9 @@
  */
 import { isRepeatable, type JobDone, type UseTubes } from '../../actors/jobs/messages.ts'
 import type { TopicsCreated } from '../../actors/controller/messages.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
-import { jobsTopic } from '../../base/domain/internal-topics.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { ActorId } from '../../base/ids.ts'
+import { jobsTopic } from '../../domain/internal-topics.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
 import { type RandomSource, uint53 } from '../../base/prng.ts'

@@ -6,7 +6,7 @@
  *     ... onReply -> ResponseQueue (order) -> flush at turn end
  * ```
  */
-import type { ListenerConfig } from '../../base/config/listeners.ts'
+import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { jobCommands, metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
 import { anonymousCaller, originOf } from '../../security/caller.ts'

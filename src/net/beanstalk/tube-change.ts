@@ -1,7 +1,7 @@
 /** Describes a kick or a pause for the audit log. */
 import type { JobDone, JobsKicked, KickJobs, PauseTube } from '../../actors/jobs/messages.ts'
-import { resourceText, ResourceType, tubeResource } from '../../base/domain/acl.ts'
-import { ErrorCode, errorName } from '../../base/domain/error-code.ts'
+import { resourceText, ResourceType, tubeResource } from '../../domain/acl.ts'
+import { ErrorCode, errorName } from '../../domain/error-code.ts'
 import type { Reply, RequestBody } from '../../runtime/actor.ts'
 import type { Change } from '../../security/audit.ts'
 

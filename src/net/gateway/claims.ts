@@ -5,10 +5,10 @@
  * The claim of a group's own topic outlives the member or tool that has set it up, because the group's consumers write
  * there. Any other claim is stored, but ignored while its owner lacks the rights. One without an owner always counts.
  */
-import { claimOwnerKey } from '../../base/config/topic-config.ts'
-import { Operation, ResourceType } from '../../base/domain/acl.ts'
-import { claimSetting, isDerivedName, parseClaim } from '../../base/domain/dead-letters.ts'
-import type { Owner } from '../../base/domain/owner.ts'
+import { claimOwnerKey } from '../../config/topic-config.ts'
+import { Operation, ResourceType } from '../../domain/acl.ts'
+import { claimSetting, isDerivedName, parseClaim } from '../../domain/dead-letters.ts'
+import type { Owner } from '../../domain/owner.ts'
 import { isDeleted, type Secured } from './owner-rights.ts'
 
 export interface ClaimOwner extends Owner {

@@ -1,7 +1,7 @@
 /** Builds /cluster/status: the cluster according to this broker's metadata, for monitoring systems and operators. */
 import { noNode, type ClusterImage, type PartitionImage, type TopicImage } from '../../actors/controller/messages.ts'
-import type { NodeId, TopicId } from '../../base/domain/ids.ts'
-import { slotCounts } from '../../base/domain/message-slots.ts'
+import type { NodeId, TopicId } from '../../base/ids.ts'
+import { slotCounts } from '../../domain/message-slots.ts'
 
 export interface ClusterStatus {
   /** The active controller, null while none is known. */

@@ -8,8 +8,8 @@
  * broker keeps coordinating all groups until it begins to write them into the topic.
  */
 import { noActor, noNode, type BrokerImage } from '../../actors/controller/messages.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
-import { groupsTopic, isClosed } from '../../base/domain/internal-topics.ts'
+import type { ActorId } from '../../base/ids.ts'
+import { groupsTopic, isClosed } from '../../domain/internal-topics.ts'
 import type { MetadataCache } from './metadata-cache.ts'
 import { CoordinatorTopic } from './coordinator-topic.ts'
 

@@ -14,8 +14,8 @@ import type {
   MetadataReplaced,
   SecuritySynced
 } from '../../actors/controller/messages.ts'
-import type { ActorId, TopicId } from '../../base/domain/ids.ts'
-import { transactionsTopic } from '../../base/domain/internal-topics.ts'
+import type { ActorId, TopicId } from '../../base/ids.ts'
+import { transactionsTopic } from '../../domain/internal-topics.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
 import {
   type Actor,
@@ -26,7 +26,7 @@ import {
   type TimerId,
   undeliverable
 } from '../../runtime/actor.ts'
-import type { ActorSystem } from '../../runtime/actor-system.ts'
+import type { ActorSystem } from '../../runtime/actors/actor-system.ts'
 import type { Credits, CreditWanted } from '../../runtime/credit.ts'
 import { type Audit, noAudit } from '../../security/audit.ts'
 import type { Connection } from '../connection.ts'

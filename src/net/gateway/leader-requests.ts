@@ -3,10 +3,10 @@
  * gateway finds the leader in its metadata.
  */
 import type { MetadataRead } from '../../actors/controller/messages.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import { groupPartition } from '../../base/domain/group-partition.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
-import { transactionsTopic } from '../../base/domain/internal-topics.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { groupPartition } from '../../domain/group-partition.ts'
+import type { ActorId } from '../../base/ids.ts'
+import { transactionsTopic } from '../../domain/internal-topics.ts'
 import type { AskLeader, Place, TopicUnknown } from '../../replica/link-messages.ts'
 import { type Reply, undeliverable } from '../../runtime/actor.ts'
 import type { ActorRequest } from './actor-request.ts'

@@ -3,7 +3,7 @@
  * makes each of them ask at once, and the coordinator would write a log entry for each.
  */
 import type { JoinTransaction } from '../../actors/transactions/messages.ts'
-import type { TopicId } from '../../base/domain/ids.ts'
+import type { TopicId } from '../../base/ids.ts'
 import type { AskLeader } from '../../replica/link-messages.ts'
 import { forward, type Router } from './leader-requests.ts'
 

@@ -3,7 +3,7 @@
  * finds a partition's actor without leaving the thread. The copy may be stale, so a partition itself checks that it
  * leads.
  */
-import { copySlots } from '../../base/domain/message-slots.ts'
+import { copySlots } from '../../domain/message-slots.ts'
 import {
   noNode,
   type BrokerImage,
@@ -12,9 +12,9 @@ import {
   type PartitionImage,
   type TopicImage
 } from '../../actors/controller/messages.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
-import type { NodeId, TopicId } from '../../base/domain/ids.ts'
-import { isInternal } from '../../base/domain/internal-topics.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import type { NodeId, TopicId } from '../../base/ids.ts'
+import { isInternal } from '../../domain/internal-topics.ts'
 
 const emptyCluster: ClusterImage = { brokers: [], controller: noNode, self: noNode, featureLevel: 0 }
 

@@ -1,5 +1,5 @@
 /** Applies a thread's users, ACLs and quotas to the owners of stored work, who have no connection. */
-import type { Owner } from '../../base/domain/owner.ts'
+import type { Owner } from '../../domain/owner.ts'
 import { adminPrincipal, type Caller, principalOf } from '../../security/caller.ts'
 import { clientIdLengthMax, clientLimits } from '../../security/quota-limits.ts'
 import { nameLengthMax } from '../../security/tables.ts'

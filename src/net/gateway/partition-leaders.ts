@@ -1,6 +1,6 @@
 /** Finds a partition's leader in this broker's metadata, which may be stale. The receiver checks that it leads. */
 import { noActor, noNode, type TopicImage } from '../../actors/controller/messages.ts'
-import { type ActorId, groupOf, type MemberId, type RaftGroupKey } from '../../base/domain/ids.ts'
+import { type ActorId, groupOf, type MemberId, type RaftGroupKey } from '../../base/ids.ts'
 import type { MetadataCache } from './metadata-cache.ts'
 import type { ActorRequest } from './actor-request.ts'
 

@@ -1,6 +1,6 @@
 /** Enforces client quotas on one thread. The threads exchange their spending, so that a quota holds per broker. */
 import type { Clock } from '../../base/clock.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
+import type { ActorId } from '../../base/ids.ts'
 import type { Message } from '../../base/effect.ts'
 import { type MetricRow, metrics, quotaNames } from '../../base/metrics/metrics.ts'
 import type { TimerId } from '../../runtime/actor.ts'

@@ -11,7 +11,7 @@
  *  | use (12 bits)   | incarnation | slot       |      a small integer, for V8 too
  * ```
  */
-import type { ActorId } from '../../base/domain/ids.ts'
+import type { ActorId } from '../../base/ids.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import { Mailbox } from '../../runtime/mailbox.ts'
 

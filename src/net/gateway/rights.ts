@@ -2,7 +2,7 @@
  * The one object through which Kafka, beanstalkd and HTTP requests ask for a right. It adds to the ACLs what they do
  * not know: super users bypass them, the mode `migrate` only reports what they deny, and denials go to the audit log.
  */
-import { aclText, nameIn, Operation, resourceText, type ResourceType, wildcard } from '../../base/domain/acl.ts'
+import { aclText, nameIn, Operation, resourceText, type ResourceType, wildcard } from '../../domain/acl.ts'
 import type { Audit, AuditedClient } from '../../security/audit.ts'
 import { adminPrincipal } from '../../security/caller.ts'
 import type { SecurityCache } from './security-cache.ts'

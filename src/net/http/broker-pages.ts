@@ -1,7 +1,7 @@
 /** Collects the data for /health, /metrics and /cluster/status from the counters of all threads and the gateway. */
 import { noNode } from '../../actors/controller/messages.ts'
-import type { BrokerConfig } from '../../base/config/config.ts'
-import { holdsDeadLetters } from '../../base/domain/dead-letters.ts'
+import type { BrokerConfig } from '../../config/config.ts'
+import { holdsDeadLetters } from '../../domain/dead-letters.ts'
 import { type Metric, metrics } from '../../base/metrics/metrics.ts'
 import type { Gauge } from '../../base/metrics/series.ts'
 import { sumTopicMetrics } from '../../base/metrics/topic-metrics.ts'

@@ -4,7 +4,7 @@
  */
 import type http from 'node:http'
 import { Duplex } from 'node:stream'
-import type { ListenerConfig } from '../../base/config/listeners.ts'
+import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { Connection, Receiver } from '../connection.ts'
 

@@ -7,7 +7,7 @@
  */
 import type { PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
 import type { CommittedGroup, CommittedListed } from '../../actors/groups/messages.ts'
-import { isInternal } from '../../base/domain/internal-topics.ts'
+import { isInternal } from '../../domain/internal-topics.ts'
 import type { GroupLags, TopicLag } from './group-lines.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { partitionRanges, type PartitionRange, type WantedPartition } from './partition-ranges.ts'

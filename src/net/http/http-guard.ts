@@ -2,8 +2,8 @@
  * Decides who may read the pages that are not public, while security is not off. A client is identified by its
  * `Authorization` header, its certificate or its listener, and needs Describe on the cluster.
  */
-import type { ListenerConfig } from '../../base/config/listeners.ts'
-import { clusterResource, Operation, ResourceType } from '../../base/domain/acl.ts'
+import type { ListenerConfig } from '../../config/listeners.ts'
+import { clusterResource, Operation, ResourceType } from '../../domain/acl.ts'
 import { isScram } from '../../sasl/mechanisms.ts'
 import { type Audit, insecureKinds } from '../../security/audit.ts'
 import type { Caller } from '../../security/caller.ts'

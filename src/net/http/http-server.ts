@@ -6,7 +6,7 @@
  */
 import type http from 'node:http'
 import type { Duplex } from 'node:stream'
-import type { ListenerConfig } from '../../base/config/listeners.ts'
+import type { ListenerConfig } from '../../config/listeners.ts'
 import { withoutPrefix } from '../../base/public-url.ts'
 import type { Connection } from '../connection.ts'
 import { ConnectionStream, headerBytesMax, type HttpClient, type HttpExchange } from './connection-stream.ts'

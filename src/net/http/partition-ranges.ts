@@ -6,7 +6,7 @@
 import { setImmediate } from 'node:timers/promises'
 import type { BrokerImage, PartitionImage, TopicImage } from '../../actors/controller/messages.ts'
 import { type ListedOffset, offsetQuery } from '../../actors/partition/messages.ts'
-import { ErrorCode } from '../../base/domain/error-code.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
 import { securityLevel } from '../../base/versions.ts'
 import type { Gateway } from '../gateway/gateway.ts'
 import { addressTo, leaderOf } from '../gateway/partition-leaders.ts'

@@ -1,5 +1,5 @@
 /** The Kafka connections of one thread. Enforces the connection limit, closes idle connections and counts traffic. */
-import type { ListenerConfig } from '../../base/config/listeners.ts'
+import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import { type Metric, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { Writer } from '../../protocol/writer.ts'

@@ -3,8 +3,8 @@
  * it asked, because those of another may be unreachable from its network or expect another login.
  */
 import type { BrokerImage } from '../../actors/controller/messages.ts'
-import { defaultListenerName } from '../../base/config/listener-names.ts'
-import type { ListenerConfig } from '../../base/config/listeners.ts'
+import { defaultListenerName } from '../../config/listener-names.ts'
+import type { ListenerConfig } from '../../config/listeners.ts'
 
 /** Returns the broker with its addresses on this listener, or undefined if it has no such listener. */
 export function onListener (broker: BrokerImage | undefined, { name }: ListenerConfig): BrokerImage | undefined {

@@ -1,10 +1,10 @@
 /** The context that the Kafka server provides to request handlers. */
 import type { FeatureRange } from '../../actors/controller/messages.ts'
-import type { SecurityMode } from '../../base/config/listeners.ts'
-import type { ActorId, TopicId } from '../../base/domain/ids.ts'
+import type { SecurityMode } from '../../config/listeners.ts'
+import type { ActorId, TopicId } from '../../base/ids.ts'
 import type { SharedLevel } from '../../base/logging/shared-level.ts'
 import type { Metric, MetricRow } from '../../base/metrics/metrics.ts'
-import type { DescribedSetting } from '../../base/config/setting-value.ts'
+import type { DescribedSetting } from '../../config/setting-value.ts'
 import type { TopicMetrics } from '../../base/metrics/topic-metrics.ts'
 import type { ResponseOf } from '../../protocol/api.ts'
 import type { describeBroker } from '../../protocol/apis/describe-broker.ts'

@@ -7,7 +7,7 @@ import type { ApiName, Apis } from '../../protocol/apis.ts'
 import type { Exchange, Session } from './session.ts'
 import type { securityRoutes } from './security-routes.ts'
 import type { RequestContext } from './request-context.ts'
-import { handleAlterConfigs, handleIncrementalAlterConfigs } from './requests/alter-configs.ts'
+import { handleAlterConfigs, handleIncrementalAlterConfigs } from './requests/admin/alter-configs.ts'
 import {
   handleClusterStatus,
   handleDescribeCluster,
@@ -15,12 +15,12 @@ import {
   handleAdmitBroker,
   handleDrainBroker,
   handleUnregisterBroker
-} from './requests/cluster.ts'
-import { handleDescribeConfigs, handleListConfigResources } from './requests/configs.ts'
-import { handleDelayedList, pendingHandler } from './requests/delayed.ts'
-import { handleUpdateFeatures } from './requests/features.ts'
-import { handleFetch } from './requests/fetch.ts'
-import { handleFindCoordinator } from './requests/find-coordinator.ts'
+} from './requests/admin/cluster.ts'
+import { handleDescribeConfigs, handleListConfigResources } from './requests/admin/configs.ts'
+import { handleDelayedList, pendingHandler } from './requests/pending/delayed.ts'
+import { handleUpdateFeatures } from './requests/admin/features.ts'
+import { handleFetch } from './requests/records/fetch.ts'
+import { handleFindCoordinator } from './requests/groups/find-coordinator.ts'
 import {
   handleDeleteGroups,
   handleDescribeGroups,
@@ -32,10 +32,10 @@ import {
   handleOffsetDelete,
   handleOffsetFetch,
   handleSyncGroup
-} from './requests/groups.ts'
-import { handleHalfCheck } from './requests/half-check.ts'
-import { handleHalfState } from './requests/halves.ts'
-import { handleJobChildren, handleJobWait } from './requests/job-statuses.ts'
+} from './requests/groups/groups.ts'
+import { handleHalfCheck } from './requests/pending/half-check.ts'
+import { handleHalfState } from './requests/pending/halves.ts'
+import { handleJobChildren, handleJobWait } from './requests/jobs/job-statuses.ts'
 import {
   handleJobCancel,
   handleJobFind,
@@ -44,41 +44,41 @@ import {
   handleJobPut,
   handleJobReserve,
   handleJobTubes
-} from './requests/jobs.ts'
-import { handleListTransactions } from './requests/list-transactions.ts'
-import { handleDescribeBroker } from './requests/describe-broker.ts'
-import { handleAlterReplicaLogDirs, handleDescribeLogDirs } from './requests/log-dirs.ts'
-import { handleDescribeTopicPartitions, handleMetadata } from './requests/metadata.ts'
+} from './requests/jobs/jobs.ts'
+import { handleListTransactions } from './requests/transactions/list-transactions.ts'
+import { handleDescribeBroker } from './requests/admin/describe-broker.ts'
+import { handleAlterReplicaLogDirs, handleDescribeLogDirs } from './requests/admin/log-dirs.ts'
+import { handleDescribeTopicPartitions, handleMetadata } from './requests/admin/metadata.ts'
 import {
   handleDeleteRecords,
   handleDescribeProducers,
   handleListOffsets,
   handleOffsetForLeaderEpoch
-} from './requests/offsets.ts'
-import { handleOrderedRelease } from './requests/ordered-release.ts'
-import { handleOrderedProduce, handleOrderedSlots } from './requests/ordered.ts'
-import { handleDelayedProduce, handleHalfPrepare, handleProduce } from './requests/produce.ts'
+} from './requests/records/offsets.ts'
+import { handleOrderedRelease } from './requests/records/ordered-release.ts'
+import { handleOrderedProduce, handleOrderedSlots } from './requests/records/ordered.ts'
+import { handleDelayedProduce, handleHalfPrepare, handleProduce } from './requests/records/produce.ts'
 import {
   handleAlterPartitionReassignments,
   handleElectLeaders,
   handleListPartitionReassignments
-} from './requests/reassignments.ts'
+} from './requests/admin/reassignments.ts'
 import {
   handleScheduleControl,
   handleScheduleDelete,
   handleScheduleList,
   handleScheduleSet
-} from './requests/schedules.ts'
-import { handleCreatePartitions, handleCreateTopics, handleDeleteTopics } from './requests/topics.ts'
+} from './requests/pending/schedules.ts'
+import { handleCreatePartitions, handleCreateTopics, handleDeleteTopics } from './requests/admin/topics.ts'
 import {
   handleAddOffsetsToTxn,
   handleAddPartitionsToTxn,
   handleDescribeTransactions,
   handleEndTxn,
   handleInitProducerId
-} from './requests/transactions.ts'
-import { handleTxnOffsetCommit } from './requests/txn-offset-commit.ts'
-import { handleWriteTxnMarkers } from './requests/write-txn-markers.ts'
+} from './requests/transactions/transactions.ts'
+import { handleTxnOffsetCommit } from './requests/transactions/txn-offset-commit.ts'
+import { handleWriteTxnMarkers } from './requests/transactions/write-txn-markers.ts'
 
 export type Handler<Name extends ApiName> = (
   exchange: Exchange,

@@ -1,15 +1,20 @@
 /** The handlers of the APIs for users, ACLs, quotas, connections, the audit log, the security status and alerts. */
-import { handleCreateAcls, handleDeleteAcls, handleDescribeAcls } from './requests/acls.ts'
-import { handleAlterClientQuotas, handleDescribeClientQuotas } from './requests/client-quotas.ts'
-import { handleCloseConnection, handleListAudit, handleListConnections } from './requests/clients.ts'
+import { handleCreateAcls, handleDeleteAcls, handleDescribeAcls } from './requests/security/acls.ts'
+import { handleAlterClientQuotas, handleDescribeClientQuotas } from './requests/security/client-quotas.ts'
+import { handleCloseConnection, handleListAudit, handleListConnections } from './requests/security/clients.ts'
 import {
   handleAlterSilence,
   handleDescribeAlerts,
   handleDescribeHistory,
   handleTestWebhooks
-} from './requests/monitor.ts'
-import { handleExplainAccess, handleOwnAcls, handleSecurityStatus, handleWhoAmI } from './requests/security-status.ts'
-import { handleAlterUserScramCredentials, handleDescribeUserScramCredentials } from './requests/users.ts'
+} from './requests/admin/monitor.ts'
+import {
+  handleExplainAccess,
+  handleOwnAcls,
+  handleSecurityStatus,
+  handleWhoAmI
+} from './requests/security/security-status.ts'
+import { handleAlterUserScramCredentials, handleDescribeUserScramCredentials } from './requests/security/users.ts'
 
 export const securityRoutes = {
   whoAmI: handleWhoAmI,

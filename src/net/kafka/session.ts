@@ -1,5 +1,5 @@
 /** The state of one connected Kafka client: its connection, its requests in order, and its fetch session. */
-import type { ListenerConfig } from '../../base/config/listeners.ts'
+import type { ListenerConfig } from '../../config/listeners.ts'
 import type { AnyApi } from '../../protocol/api.ts'
 import { writeResponse } from '../../protocol/frame.ts'
 import type { Writer } from '../../protocol/writer.ts'

@@ -11,9 +11,9 @@
  * which tools read, name brokers.
  */
 import { type BrokerImage, noActor, type PartitionImage } from '../../actors/controller/messages.ts'
-import type { ListenerConfig } from '../../base/config/listeners.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
-import { threadNodeId } from '../../base/domain/thread-node.ts'
+import type { ListenerConfig } from '../../config/listeners.ts'
+import type { ActorId } from '../../base/ids.ts'
+import { threadNodeId } from '../../domain/thread-node.ts'
 import type { MetadataCache } from '../gateway/metadata-cache.ts'
 import { allOnListener, onListener } from './listener-addresses.ts'
 

@@ -3,8 +3,8 @@
  * the audit log, delays failures, and closes the connections of users whose access was withdrawn.
  */
 import type { Clock } from '../../base/clock.ts'
-import type { ListenerConfig } from '../../base/config/listeners.ts'
-import { subjectRules } from '../../base/config/subject-rules.ts'
+import type { ListenerConfig } from '../../config/listeners.ts'
+import { subjectRules } from '../../config/subject-rules.ts'
 import { loginOutcomes, type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { isScram, SaslError, type SaslMechanism, type ScramMechanism, scramMechanisms } from '../../sasl/mechanisms.ts'
 import { bearerRejection, readBearer } from '../../sasl/oauth-bearer.ts'

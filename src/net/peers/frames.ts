@@ -8,7 +8,7 @@
  * The frames that open a connection (hello, discover, join) and their responses never change their layout, so that
  * brokers of any two versions can report a version mismatch to each other.
  */
-import type { MemberId } from '../../base/domain/ids.ts'
+import type { MemberId } from '../../base/ids.ts'
 import { peerRejectionReasons } from '../../base/metrics/metrics.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
 import type { Reader } from '../../protocol/reader.ts'

@@ -14,7 +14,7 @@
  *     +------ silent too long, or gone: down                        a response
  * ```
  */
-import type { MemberId } from '../../base/domain/ids.ts'
+import type { MemberId } from '../../base/ids.ts'
 
 /** The beat interval. It is mutable so that simulations can vary it. */
 export const livenessPace = { beatMs: 100 }

@@ -1,6 +1,6 @@
 /** The join requests that arrived on this thread's connections and wait for the controller's decision. */
 import type { BrokerRegistration, Join } from '../../actors/controller/messages.ts'
-import type { ActorId } from '../../base/domain/ids.ts'
+import type { ActorId } from '../../base/ids.ts'
 import type { Outbox, Reply, Undeliverable } from '../../runtime/actor.ts'
 import { RejectReason } from './frames.ts'
 import type { Incoming } from './reception.ts'

@@ -4,7 +4,7 @@
  * A request is sent at most once, and the requester decides whether to retry after an unknown outcome. A request fails
  * with `undeliverable` at once if it cannot be sent, or later if the peer or the connection is lost or it times out.
  */
-import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../base/domain/ids.ts'
+import type { ActorId, MemberId, RaftGroupKey, ThreadIndex } from '../../base/ids.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
 import { type RandomSource, uint53 } from '../../base/prng.ts'
 import type { AskPartition, RemoteKinds, PartitionReply, TellPartition } from '../../replica/link-messages.ts'

@@ -7,7 +7,7 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'
 import { Reader } from '../../protocol/reader.ts'
-import type { Scheduler } from '../../runtime/scheduler.ts'
+import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import {
   responseBytesMax,

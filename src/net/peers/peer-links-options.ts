@@ -1,6 +1,6 @@
 /** The options and limits of a thread's peer links. */
 import type { Message } from '../../base/effect.ts'
-import type { ActorId, ThreadIndex } from '../../base/domain/ids.ts'
+import type { ActorId, ThreadIndex } from '../../base/ids.ts'
 import type { Logger } from '../../base/logging/logger.ts'
 import type { MetricRow } from '../../base/metrics/metrics.ts'
 import type { RandomSource } from '../../base/prng.ts'

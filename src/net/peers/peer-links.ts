@@ -29,7 +29,7 @@ import type {
   TellPartition
 } from '../../replica/link-messages.ts'
 import type { Message } from '../../base/effect.ts'
-import type { MemberId, RaftGroupKey } from '../../base/domain/ids.ts'
+import type { MemberId, RaftGroupKey } from '../../base/ids.ts'
 import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
 import { decodeUntrusted, encode } from '../../base/encoding/msgpack.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'

@@ -5,7 +5,7 @@
 import type { PeerAddress, PeerStatus } from '../../replica/link-messages.ts'
 import { formatAddress } from '../../base/address.ts'
 import type { Message } from '../../base/effect.ts'
-import type { MemberId } from '../../base/domain/ids.ts'
+import type { MemberId } from '../../base/ids.ts'
 import { type MetricRow, metrics, type peerDropReasons } from '../../base/metrics/metrics.ts'
 import { protocolRange } from '../../base/versions.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'

@@ -1,7 +1,7 @@
 /**
  * Maps Raft groups to their actors. A group is found by its key, or by its bytes in a frame without making a string.
  */
-import type { ActorId, RaftGroupKey } from '../../base/domain/ids.ts'
+import type { ActorId, RaftGroupKey } from '../../base/ids.ts'
 import { groupKeyBytes, writeGroupKey } from '../../raft/wire.ts'
 
 interface Group {

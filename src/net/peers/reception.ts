@@ -12,7 +12,7 @@
  * within a few seconds is closed. A rejection is counted and logged with a rate limit. It is also sent to the other
  * side, if the input was a frame at all.
  */
-import type { MemberId } from '../../base/domain/ids.ts'
+import type { MemberId } from '../../base/ids.ts'
 import { decodeUntrusted } from '../../base/encoding/msgpack.ts'
 import { protocolRange } from '../../base/versions.ts'
 import { ProtocolError } from '../../protocol/protocol-error.ts'

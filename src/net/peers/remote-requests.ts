@@ -3,7 +3,7 @@
  * connections. A partition gets each message at most once. Each sender numbers its messages in increasing order, so a
  * message whose number is not above the highest seen is a duplicate or was overtaken, and is dropped.
  */
-import type { ActorId, MemberId } from '../../base/domain/ids.ts'
+import type { ActorId, MemberId } from '../../base/ids.ts'
 import { encode } from '../../base/encoding/msgpack.ts'
 import type { RemoteKinds } from '../../replica/link-messages.ts'
 import type { Message, Outbox, Reply, Request } from '../../runtime/actor.ts'

@@ -1,7 +1,7 @@
 /** The open connections with a client certificate. One is closed only when its certificate stops being valid. */
 import type { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
-import type { Scheduler } from '../../runtime/scheduler.ts'
+import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 import type { ClientTrust } from './client-trust.ts'
 
 /** A check verifies signatures, so thousands of them at once would silence the thread. */

@@ -1,7 +1,7 @@
 /** TLS on one thread's client ports: the current certificate, the policy for plaintext, and client certificates. */
 import type { X509Certificate } from 'node:crypto'
 import tls from 'node:tls'
-import type { ListenerConfig } from '../../base/config/listeners.ts'
+import type { ListenerConfig } from '../../config/listeners.ts'
 import { loginOutcomes, metrics } from '../../base/metrics/metrics.ts'
 import type { Audit, AuditedClient } from '../../security/audit.ts'
 import { principalOf } from '../../security/caller.ts'

@@ -7,7 +7,7 @@
  * wait, the one that has read longest is suspended, and queues for another turn. That queue is separate and gets every
  * second turn. Behind a crowd of new connections, a distant client would be evicted before it could finish.
  */
-import type { Scheduler } from '../../runtime/scheduler.ts'
+import type { Scheduler } from '../../runtime/actors/scheduler.ts'
 import { ByAddress } from '../by-address.ts'
 
 const timeShare = 1 / 4

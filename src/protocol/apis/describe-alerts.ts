@@ -15,7 +15,7 @@ export const describeAlerts = defineApi({
     errorMessage: string().nullable(),
     /** The name of the broker. */
     broker: string().or(''),
-    /** The firing and the past alerts; see base/domain/alert.ts. */
+    /** The firing and the past alerts; see domain/alert.ts. */
     alerts: array({
       fingerprint: string(),
       rule: string(),

@@ -5,7 +5,7 @@
  */
 import type { TopicImage } from '../../../src/actors/controller/messages.ts'
 import type { Founder } from '../../../src/base/address.ts'
-import type { MemberId, Offset, Term } from '../../../src/base/domain/ids.ts'
+import type { MemberId, Offset, Term } from '../../../src/base/ids.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import type { Configuration } from '../../../src/raft/configuration.ts'
 import type { CompactionLimits } from '../../../src/replica/state-machine.ts'

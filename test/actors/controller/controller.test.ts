@@ -1,7 +1,7 @@
 /** The controllers of several brokers together: decisions, forwarding, and the metadata that every broker learns. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { TopicId } from '../../../src/base/domain/ids.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { TopicId } from '../../../src/base/ids.ts'
 import { clientId, groupsId } from './broker-node.ts'
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 

@@ -3,7 +3,7 @@
  * target assignment.
  */
 import type { PartitionSpec } from '../../../src/actors/controller/partition-spec.ts'
-import type { MemberId, PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../../src/base/ids.ts'
 import type { BrokerNode } from './broker-node.ts'
 
 /** A partition's group: the members that run a replica, and its leader. */

@@ -2,8 +2,8 @@
  * Replaced data folders and returning brokers: which folder may take over a node, and how retired folders are reported.
  */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { MemberId, TopicId } from '../../../src/base/domain/ids.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { MemberId, TopicId } from '../../../src/base/ids.ts'
 import { featureRange } from '../../../src/base/versions.ts'
 import { Cluster, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { registration } from './records.ts'

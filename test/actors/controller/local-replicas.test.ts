@@ -5,7 +5,7 @@ import type { PartitionSpec } from '../../../src/actors/controller/partition-spe
 import type { MetadataRecord } from '../../../src/actors/controller/metadata/record.ts'
 import { MetadataState } from '../../../src/actors/controller/metadata/state.ts'
 import type { Message } from '../../../src/base/effect.ts'
-import type { ActorId, PartitionIndex } from '../../../src/base/domain/ids.ts'
+import type { ActorId, PartitionIndex } from '../../../src/base/ids.ts'
 import type { Outbox } from '../../../src/runtime/actor.ts'
 import { ActorKit, KitOutbox } from '../../runtime/kit.ts'
 import { created, founders, member, members, topicId } from './records.ts'

@@ -1,7 +1,7 @@
 /** Cluster operations: adding, draining and removing brokers, lost disks, reassignments and leader changes. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { TopicId } from '../../../src/base/domain/ids.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { TopicId } from '../../../src/base/ids.ts'
 import { Cluster, shown, type AnyMessage, type BrokerNode } from './cluster-kit.ts'
 import { registration } from './records.ts'
 

@@ -1,5 +1,5 @@
 /** Material for tests of the controller: founders, records, and random histories of the metadata log. */
-import type { MemberId, NodeId, Offset, PartitionIndex, Term, TopicId } from '../../../src/base/domain/ids.ts'
+import type { MemberId, NodeId, Offset, PartitionIndex, Term, TopicId } from '../../../src/base/ids.ts'
 import type { Founder } from '../../../src/base/address.ts'
 import { encode } from '../../../src/base/encoding/msgpack.ts'
 import type { RandomSource } from '../../../src/base/prng.ts'

@@ -2,8 +2,8 @@
 import t from 'tap'
 import { groupCodecs } from '../../../src/actors/groups/codec.ts'
 import type { Heartbeat, HeartbeatTaken, OffsetCommit, OffsetsCommitted } from '../../../src/actors/groups/messages.ts'
-import type { ActorId, TopicId } from '../../../src/base/domain/ids.ts'
-import { memoryOf } from '../../../src/runtime/ring.ts'
+import type { ActorId, TopicId } from '../../../src/base/ids.ts'
+import { memoryOf } from '../../../src/runtime/rings/ring.ts'
 
 function through (message: OffsetCommit | OffsetsCommitted | Heartbeat | HeartbeatTaken): unknown {
   const codec = groupCodecs.find(({ kind }) => kind === message.kind)!

@@ -1,6 +1,6 @@
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { TopicId } from '../../../src/base/domain/ids.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { TopicId } from '../../../src/base/ids.ts'
 import { objectBytes } from '../../../src/actors/groups/member.ts'
 import { encode } from '../../../src/base/encoding/msgpack.ts'
 import { GroupKit } from './group-kit.ts'

@@ -1,5 +1,5 @@
 /** Runs a group coordinator synchronously in virtual time: messages go in, and replies and timers come out. */
-import type { ActorId, PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
+import type { ActorId, PartitionIndex, TopicId } from '../../../src/base/ids.ts'
 import { decode, encode } from '../../../src/base/encoding/msgpack.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import type { GroupConfig } from '../../../src/actors/groups/group-config.ts'

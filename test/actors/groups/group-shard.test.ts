@@ -3,8 +3,8 @@
  */
 import t from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { PartitionIndex, TopicId } from '../../../src/base/ids.ts'
 import { encode } from '../../../src/base/encoding/msgpack.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { GroupCoordinator } from '../../../src/actors/groups/group-coordinator.ts'

@@ -1,7 +1,7 @@
 /** Groups in a log: no reply reveals uncommitted state, and the next coordinator continues from the committed state. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { TopicId } from '../../../src/base/domain/ids.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { TopicId } from '../../../src/base/ids.ts'
 import type { Joined } from '../../../src/actors/groups/messages.ts'
 import { joinFields, text } from './group-kit.ts'
 import { LogKit } from './log-kit.ts'

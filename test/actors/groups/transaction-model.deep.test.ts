@@ -6,8 +6,8 @@
 import t from 'tap'
 import fc from '../../properties.ts'
 import type { GroupReply } from '../../../src/actors/groups/messages.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { TopicId } from '../../../src/base/domain/ids.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { TopicId } from '../../../src/base/ids.ts'
 import { LogKit } from './log-kit.ts'
 import { OffsetsModel } from './offsets-model.ts'
 

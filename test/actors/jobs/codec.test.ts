@@ -11,8 +11,8 @@ import type {
   JobsPut,
   PutJobs
 } from '../../../src/actors/jobs/messages.ts'
-import type { ActorId } from '../../../src/base/domain/ids.ts'
-import { memoryOf } from '../../../src/runtime/ring.ts'
+import type { ActorId } from '../../../src/base/ids.ts'
+import { memoryOf } from '../../../src/runtime/rings/ring.ts'
 
 type Hot = PutJobs | JobsPut | ClaimJobs | JobsClaimed | FinishJob | JobDone | JobStatuses | ChildrenListed
 

@@ -1,6 +1,6 @@
 /** No response and no timer of the queue comes before the commit that it depends on. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { setUp } from './kit.ts'
 
 const pause = (pauseMs: number): object => ({ kind: 'pause-tube', tube: 'default', pauseMs })

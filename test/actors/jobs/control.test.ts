@@ -3,9 +3,9 @@ import t, { type Test } from 'tap'
 import { type JobLimits, jobLimitsOf } from '../../../src/actors/jobs/job-limits.ts'
 import type { JobSettings } from '../../../src/actors/jobs/job-queue.ts'
 import type { NewJob, RetryToken } from '../../../src/actors/jobs/messages.ts'
-import { Operation } from '../../../src/base/domain/acl.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import { endlessPauseMs } from '../../../src/base/domain/job-bounds.ts'
+import { Operation } from '../../../src/domain/acl.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { endlessPauseMs } from '../../../src/domain/job-bounds.ts'
 import { type Jobs, setUp } from './kit.ts'
 import {
   bury,

@@ -3,7 +3,7 @@
  * that make the leader relocate and renumber the rows of flows.
  */
 import t from 'tap'
-import { Flows } from '../../../src/actors/jobs/flows.ts'
+import { Flows } from '../../../src/actors/jobs/flows/flows.ts'
 import { replayLimits } from '../../../src/actors/pending/log-replay.ts'
 import { type RandomSource, seededRandom } from '../../../src/base/prng.ts'
 import { EntryWriter } from '../../../src/pending/entries.ts'

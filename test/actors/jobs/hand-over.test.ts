@@ -1,6 +1,6 @@
 /** A put or a kick cannot be repeated, so a leader finishes them before it hands over. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { type Jobs, setUp } from './kit.ts'
 
 /** The leader's disk completes nothing until the returned function is called. */

@@ -2,8 +2,8 @@
 import t, { type Test } from 'tap'
 import type { TubeRights } from '../../../src/actors/jobs/job-access.ts'
 import type { JobCaller } from '../../../src/actors/jobs/messages.ts'
-import { nameIn, Operation } from '../../../src/base/domain/acl.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { nameIn, Operation } from '../../../src/domain/acl.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { setUp, textsOf } from './kit.ts'
 
 const callerNamed = (principal: string): JobCaller => ({ principal, host: '10.0.0.1', listener: 'default' })

@@ -1,9 +1,9 @@
 /** The leader's state besides the jobs is bounded, and shrinks when jobs end. */
 import t from 'tap'
-import { JobHistories } from '../../../src/actors/jobs/job-histories.ts'
+import { JobHistories } from '../../../src/actors/jobs/queue/job-histories.ts'
 import { type JobLimits, jobLimitsOf } from '../../../src/actors/jobs/job-limits.ts'
 import type { TubeCounts } from '../../../src/actors/jobs/messages.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { type Jobs, setUp } from './kit.ts'
 
 const limited = async (limits: Partial<JobLimits>): Promise<Jobs> =>

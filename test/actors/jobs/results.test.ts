@@ -1,13 +1,13 @@
 /** Results, progress, waits and last errors of single jobs. */
 import t, { type Test } from 'tap'
-import { takenBackErrors } from '../../../src/actors/jobs/job-changes.ts'
+import { takenBackErrors } from '../../../src/actors/jobs/queue/job-changes.ts'
 import { type JobLimits, jobLimitsOf } from '../../../src/actors/jobs/job-limits.ts'
 import type { JobSettings } from '../../../src/actors/jobs/job-queue.ts'
 import { idleWaitMsMax } from '../../../src/actors/jobs/messages.ts'
 import { spaceLimits } from '../../../src/actors/pending/disk-space.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { schedulesLevel } from '../../../src/base/versions.ts'
-import { expiredText } from '../../../src/jobs/storage.ts'
+import { expiredText } from '../../../src/jobs/storage/storage.ts'
 import { directory } from '../../replica/kit.ts'
 import { type Jobs, setUp } from './kit.ts'
 import {

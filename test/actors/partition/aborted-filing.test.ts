@@ -3,9 +3,9 @@
  * nothing.
  */
 import t from 'tap'
-import { filingPace } from '../../../src/actors/partition/aborted-filing.ts'
-import type { ReadPlan } from '../../../src/log/read-plan.ts'
-import { SegmentReader } from '../../../src/log/segment-reader.ts'
+import { filingPace } from '../../../src/actors/partition/transactions/aborted-filing.ts'
+import type { ReadPlan } from '../../../src/log/reading/read-plan.ts'
+import { SegmentReader } from '../../../src/log/reading/segment-reader.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { markerBatch } from '../../../src/record/transaction-marker.ts'
 import { isAbortMarker, readOnce } from '../../log/kit.ts'

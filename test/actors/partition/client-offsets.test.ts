@@ -1,9 +1,9 @@
 /** Clients notice the broker's own batches only as gaps between messages, whichever replica they ask. */
 import t from 'tap'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { visibleOffsetsLevel } from '../../../src/base/versions.ts'
-import { Checkpoint, readCheckpoint } from '../../../src/log/checkpoint.ts'
+import { Checkpoint, readCheckpoint } from '../../../src/log/recovery/checkpoint.ts'
 import { markerBatch } from '../../../src/record/transaction-marker.ts'
 import { directory } from '../../replica/kit.ts'
 import { CompactedCluster, deleteRetentionMs, recordOf } from './compaction-kit.ts'

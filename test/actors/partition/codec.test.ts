@@ -3,7 +3,7 @@ import t from 'tap'
 import { partitionCodecs } from '../../../src/actors/partition/codec.ts'
 import type { Message } from '../../../src/base/effect.ts'
 import { Codecs } from '../../../src/runtime/codec.ts'
-import { memoryOf } from '../../../src/runtime/ring.ts'
+import { memoryOf } from '../../../src/runtime/rings/ring.ts'
 
 const codecs = new Codecs(partitionCodecs)
 

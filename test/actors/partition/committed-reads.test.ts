@@ -1,9 +1,9 @@
 /** Readers of committed messages: where their log ends, when they are woken, and what they get. */
 import t from 'tap'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { ReadPlan } from '../../../src/log/read-plan.ts'
-import { SegmentReader } from '../../../src/log/segment-reader.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { ReadPlan } from '../../../src/log/reading/read-plan.ts'
+import { SegmentReader } from '../../../src/log/reading/segment-reader.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { markerBatch } from '../../../src/record/transaction-marker.ts'
 import { type BatchSeen, isAbortMarker, readPlan, splitBatches } from '../../log/kit.ts'

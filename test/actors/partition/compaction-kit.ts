@@ -1,5 +1,5 @@
 /** A compacted partition on several brokers in virtual time, and ways to see what each replica's files hold. */
-import type { MemberId } from '../../../src/base/domain/ids.ts'
+import type { MemberId } from '../../../src/base/ids.ts'
 import { isGap } from '../../../src/record/gap-batch.ts'
 import { batchHeaderBytes, isControl, recordCountOf } from '../../../src/record/record-batch.ts'
 import { buildBatch, readRecords } from '../../../src/record/records.ts'

@@ -1,7 +1,7 @@
 /** When and how far the replicas of a partition compact, and what survives it. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { Offset } from '../../../src/base/domain/ids.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { Offset } from '../../../src/base/ids.ts'
 import { ControlType } from '../../../src/record/control-types.ts'
 import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
 import { isTransactional, stamp } from '../../../src/record/record-batch.ts'

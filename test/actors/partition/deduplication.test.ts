@@ -1,9 +1,9 @@
 /** Tests duplicate messages: what is stored, which replies producers get, and what each replica remembers. */
 import t from 'tap'
 import fc from '../../properties.ts'
-import { type DedupConfig, Deduplication } from '../../../src/actors/partition/deduplication.ts'
+import { type DedupConfig, Deduplication } from '../../../src/actors/partition/writing/deduplication.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { Codec, compress } from '../../../src/record/compression.ts'
 import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
 import { ControlType } from '../../../src/record/control-types.ts'

@@ -1,7 +1,7 @@
 /** What happens to a partition during a compaction round, or restores a state from before one. */
 import t from 'tap'
-import { fileAborted } from '../../../src/actors/partition/aborted-filing.ts'
-import { Transactions } from '../../../src/actors/partition/transactions.ts'
+import { fileAborted } from '../../../src/actors/partition/transactions/aborted-filing.ts'
+import { Transactions } from '../../../src/actors/partition/transactions/transactions.ts'
 import { compacted, CompactedCluster, recordsOf } from './compaction-kit.ts'
 import type { Replying } from './replicated-kit.ts'
 

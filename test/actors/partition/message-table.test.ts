@@ -1,7 +1,7 @@
 /** The table of messages beside a plain list that does the same. */
 import t from 'tap'
 import fc from '../../properties.ts'
-import { MessageTable } from '../../../src/actors/partition/message-table.ts'
+import { MessageTable } from '../../../src/actors/partition/writing/message-table.ts'
 
 const hashOf = (id: number): Uint32Array => Uint32Array.of(id * 0x100, id, 7, ~id)
 

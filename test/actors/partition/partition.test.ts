@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import { partitionCodecs } from '../../../src/actors/partition/codec.ts'
 import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
-import { JoinCapacity } from '../../../src/actors/partition/join-capacity.ts'
+import { JoinCapacity } from '../../../src/actors/partition/transactions/join-capacity.ts'
 import { Partition } from '../../../src/actors/partition/partition.ts'
 import { ReplicaState } from '../../../src/replica/replica-state.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
@@ -10,25 +10,18 @@ import { Traffic } from '../../../src/actors/partition/traffic.ts'
 import { Replica } from '../../../src/replica/replica.ts'
 import { systemClock } from '../../../src/base/clock.ts'
 import type { Message } from '../../../src/base/effect.ts'
-import type {
-  ActorId,
-  RaftGroupKey,
-  MemberId,
-  PartitionIndex,
-  ThreadIndex,
-  TopicId
-} from '../../../src/base/domain/ids.ts'
+import type { ActorId, RaftGroupKey, MemberId, PartitionIndex, ThreadIndex, TopicId } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { brokerConfig } from '../../../src/base/config/config.ts'
-import { compactionConfig } from '../../../src/broker/partition-config.ts'
-import { BlockPool } from '../../../src/log/block-pool.ts'
+import { brokerConfig } from '../../../src/config/config.ts'
+import { compactionConfig } from '../../../src/broker/partitions/partition-config.ts'
+import { BlockPool } from '../../../src/log/writing/block-pool.ts'
 import { defaultLogConfig, Log, type LogConfig } from '../../../src/log/log.ts'
 import { votersOnly } from '../../../src/raft/configuration.ts'
-import { ActorSystem } from '../../../src/runtime/actor-system.ts'
+import { ActorSystem } from '../../../src/runtime/actors/actor-system.ts'
 import { Codecs } from '../../../src/runtime/codec.ts'
-import { Link } from '../../../src/runtime/link.ts'
-import { createRing } from '../../../src/runtime/ring.ts'
-import { createThreadWords } from '../../../src/runtime/thread-words.ts'
+import { Link } from '../../../src/runtime/rings/link.ts'
+import { createRing } from '../../../src/runtime/rings/ring.ts'
+import { createThreadWords } from '../../../src/runtime/rings/thread-words.ts'
 import { FaultyDisk } from '../../disk/faulty-disk.ts'
 import { batchOf, recordsIn } from '../../broker/requests.ts'
 import { until } from '../../until.ts'

@@ -1,7 +1,7 @@
 import t from 'tap'
 import fc from '../../properties.ts'
 import { encode } from '../../../src/base/encoding/msgpack.ts'
-import { lastSequence, ProducerState } from '../../../src/actors/partition/producer-state.ts'
+import { lastSequence, ProducerState } from '../../../src/actors/partition/writing/producer-state.ts'
 
 t.test('the next batch, a repeated one, a gap, an old epoch', t => {
   const state = new ProducerState()

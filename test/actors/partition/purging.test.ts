@@ -1,6 +1,6 @@
 /** Tombstones and markers are purged only where no replica and no consumer can still need them. */
 import t from 'tap'
-import { offsetName } from '../../../src/log/segment.ts'
+import { offsetName } from '../../../src/log/segments/segment.ts'
 import { isGap } from '../../../src/record/gap-batch.ts'
 import { directory } from '../../replica/kit.ts'
 import { CompactedCluster, deleteRetentionMs, markersOf, recordOf, recordsOf } from './compaction-kit.ts'

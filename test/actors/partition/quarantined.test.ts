@@ -1,8 +1,8 @@
 /** A quarantined partition rejects every request with the kind of reply that the requester expects. */
 import t from 'tap'
 import { QuarantinedPartition } from '../../../src/actors/partition/quarantined.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { ActorId } from '../../../src/base/domain/ids.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { ActorId } from '../../../src/base/ids.ts'
 import { ActorKit } from '../../runtime/kit.ts'
 
 const requested = { replyTo: 7 as ActorId, correlation: 3 }

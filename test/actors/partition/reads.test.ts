@@ -1,13 +1,13 @@
 /** A replica never gives a wrong reply to a client that is ahead of it. */
 import t from 'tap'
-import { ClientOffsets } from '../../../src/actors/partition/client-offsets.ts'
+import { ClientOffsets } from '../../../src/actors/partition/reading/client-offsets.ts'
 import { featureRange } from '../../../src/base/versions.ts'
 import type { Fetch } from '../../../src/actors/partition/messages.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
-import { Reads } from '../../../src/actors/partition/reads.ts'
+import { Reads } from '../../../src/actors/partition/reading/reads.ts'
 import type { Replica } from '../../../src/replica/replica.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { ActorId } from '../../../src/base/domain/ids.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { ActorId } from '../../../src/base/ids.ts'
 import type { Outbox } from '../../../src/runtime/actor.ts'
 
 const requested = { replyTo: 1 as ActorId, correlation: 1 }

@@ -1,6 +1,6 @@
 /** Tests a partition with replicas on three brokers: when it acknowledges, what it serves, and what it rejects. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { batchOf } from '../../log/kit.ts'

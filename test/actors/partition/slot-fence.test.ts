@@ -1,10 +1,10 @@
 /** The fence against outdated ordered producers, through failovers and snapshots. */
 import t from 'tap'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { Offset } from '../../../src/base/domain/ids.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { Offset } from '../../../src/base/ids.ts'
 import { buildBatch } from '../../../src/record/records.ts'
-import { setSlotGeneration } from '../../../src/base/domain/slot-generation.ts'
+import { setSlotGeneration } from '../../../src/domain/slot-generation.ts'
 import { PartitionCluster } from './replicated-kit.ts'
 
 function batchOf (baseSequence: number, generation?: number): Uint8Array {

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { Traffic } from '../../../src/actors/partition/traffic.ts'
-import type { ThreadIndex } from '../../../src/base/domain/ids.ts'
+import type { ThreadIndex } from '../../../src/base/ids.ts'
 
 /** Runs a load of requests a millisecond, and returns when the first move is wanted, and where to. */
 function firstMove (

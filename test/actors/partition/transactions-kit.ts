@@ -1,7 +1,7 @@
 /** A partition's leader with transactions: their producers, coordinators and markers are what a test says. */
 import type { MarkersWritten, OutcomeKnown, TransactionJoined } from '../../../src/actors/transactions/messages.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import { transactionsTopic } from '../../../src/base/domain/internal-topics.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { transactionsTopic } from '../../../src/domain/internal-topics.ts'
 import type { AskLeader } from '../../../src/replica/link-messages.ts'
 import { buildBatch, type RecordInput } from '../../../src/record/records.ts'
 import { PartitionCluster, type PartitionClusterOptions, type Replying } from './replicated-kit.ts'

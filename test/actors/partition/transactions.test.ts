@@ -3,12 +3,12 @@
  * writes.
  */
 import t from 'tap'
-import { JoinCapacity } from '../../../src/actors/partition/join-capacity.ts'
-import { Transactions } from '../../../src/actors/partition/transactions.ts'
+import { JoinCapacity } from '../../../src/actors/partition/transactions/join-capacity.ts'
+import { Transactions } from '../../../src/actors/partition/transactions/transactions.ts'
 import { hangingPace } from '../../../src/actors/participants/outcomes.ts'
 import type { TransactionJoined } from '../../../src/actors/transactions/messages.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import { transactionsTopic } from '../../../src/base/domain/internal-topics.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { transactionsTopic } from '../../../src/domain/internal-topics.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { done, setUp } from './transactions-kit.ts'
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { Alarms } from '../../../src/actors/pending/alarms.ts'
 import { TimingWheelActor } from '../../../src/actors/timing-wheel/timing-wheel.ts'
-import type { ActorId } from '../../../src/base/domain/ids.ts'
+import type { ActorId } from '../../../src/base/ids.ts'
 import { Rows, RowState } from '../../../src/pending/rows.ts'
 import type { Outbox } from '../../../src/runtime/actor.ts'
 import fc from '../../properties.ts'

@@ -3,7 +3,7 @@ import t from 'tap'
 import { replayLimits } from '../../../src/actors/pending/log-replay.ts'
 import { PendingMessages } from '../../../src/actors/pending/pending-messages.ts'
 import { TurnShare } from '../../../src/actors/pending/turn-share.ts'
-import type { Term } from '../../../src/base/domain/ids.ts'
+import type { Term } from '../../../src/base/ids.ts'
 import { Site } from './model/site.ts'
 
 t.test('the large stores of a thread are saved in separate turns, also if one fails', async t => {

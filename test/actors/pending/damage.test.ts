@@ -1,5 +1,5 @@
 import t from 'tap'
-import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
+import { PendingStatus } from '../../../src/domain/pending-status.ts'
 import { directory } from '../../replica/kit.ts'
 import type { PartitionCluster, Replying } from '../partition/replicated-kit.ts'
 import { ask, done, later, put, setUp } from './kit.ts'

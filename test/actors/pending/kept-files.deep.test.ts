@@ -1,6 +1,6 @@
 /** The files of a partition follow what is pending in it, and not what has passed through. */
 import t from 'tap'
-import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
+import { PendingStatus } from '../../../src/domain/pending-status.ts'
 import type { FlushMode } from '../../../src/log/log.ts'
 import { directory } from '../../replica/kit.ts'
 import { setUp as setUpJobs } from '../jobs/kit.ts'

@@ -1,7 +1,7 @@
 /** Delayed messages across leader changes: the knowledge of a new leader, and the responses of a deposed one. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { PendingStatus } from '../../../src/domain/pending-status.ts'
 import { groupId } from '../../replica/kit.ts'
 import { wheelId } from '../partition/replicated-kit.ts'
 import { ask, done, later, put, setUp, values } from './kit.ts'

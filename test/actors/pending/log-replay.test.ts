@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Term } from '../../../src/base/domain/ids.ts'
+import type { Term } from '../../../src/base/ids.ts'
 import { replayLimits } from '../../../src/actors/pending/log-replay.ts'
 import { PendingMessages } from '../../../src/actors/pending/pending-messages.ts'
 import { Site } from './model/site.ts'

@@ -1,6 +1,6 @@
 /** Delayed messages of a partition with replicas on three brokers. */
 import t from 'tap'
-import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
+import { PendingStatus } from '../../../src/domain/pending-status.ts'
 import type { PendingCommand } from '../../../src/actors/partition/messages.ts'
 import { buildBatch, type RecordInput } from '../../../src/record/records.ts'
 import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'

@@ -1,7 +1,7 @@
 /** Schedules in a partition with three replicas: changes of leader, wrong clocks, and files that must go. */
 import t from 'tap'
 import { spaceLimits } from '../../../src/actors/pending/disk-space.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { type JobScheduleTiming, timingOf } from '../../../src/client/schedule-timing.ts'
 import { batchHeaderBytes, isControl, recordCountOf } from '../../../src/record/record-batch.ts'
 import { readRecords } from '../../../src/record/records.ts'

@@ -1,6 +1,6 @@
 /** Markers are sent until every participant has confirmed them. A participant that does not reply delays no other. */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { Reply } from '../../../src/runtime/actor.ts'
 import { parts, TransactionKit, written } from './transaction-kit.ts'
 

@@ -3,7 +3,7 @@
  * client asks again, and the outcome is one.
  */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { Identity } from '../../../src/actors/transactions/transaction-entry.ts'
 import { parts, TransactionKit } from './transaction-kit.ts'
 

@@ -2,7 +2,7 @@
  * A transaction coordinator on one thread with virtual time. The test controls when its entries are committed, and how
  * participants and the controller reply.
  */
-import type { ActorId, TopicId } from '../../../src/base/domain/ids.ts'
+import type { ActorId, TopicId } from '../../../src/base/ids.ts'
 import {
   TransactionCoordinator,
   type TransactionCoordinatorOptions

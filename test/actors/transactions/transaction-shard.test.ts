@@ -3,9 +3,9 @@
  * predecessor decided.
  */
 import t from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { Message } from '../../../src/base/effect.ts'
-import type { ActorId, PartitionIndex, TopicId } from '../../../src/base/domain/ids.ts'
+import type { ActorId, PartitionIndex, TopicId } from '../../../src/base/ids.ts'
 import { encode } from '../../../src/base/encoding/msgpack.ts'
 import { isTransactionMessage, type WriteMarkers } from '../../../src/actors/transactions/messages.ts'
 import { TransactionCoordinator } from '../../../src/actors/transactions/transaction-coordinator.ts'

@@ -12,7 +12,7 @@ import {
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import t from 'tap'
-import { brokerConfig } from '../../../src/base/config/config.ts'
+import { brokerConfig } from '../../../src/config/config.ts'
 import { sweepLogFiles, watchLogFile } from '../../../src/base/logging/log-file.ts'
 import { loggerOptions, openLog, silentLogger } from '../../../src/base/logging/logger.ts'
 import { until } from '../../until.ts'

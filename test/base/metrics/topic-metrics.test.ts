@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { TopicId } from '../../../src/base/domain/ids.ts'
+import type { TopicId } from '../../../src/base/ids.ts'
 import {
   createTopicMetrics,
   sumTopicMetrics,

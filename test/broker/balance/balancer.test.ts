@@ -1,8 +1,8 @@
 /** Which partitions a thread gives away, and the sequences of events that the model meets rarely or never. */
 import t from 'tap'
-import type { ActorId } from '../../../src/base/domain/ids.ts'
+import type { ActorId } from '../../../src/base/ids.ts'
 import { Balancer } from '../../../src/broker/balance/balancer.ts'
-import { createLoadBoard, LoadBoard } from '../../../src/runtime/load-board.ts'
+import { createLoadBoard, LoadBoard } from '../../../src/runtime/threads/load-board.ts'
 import { planShedding } from '../../../src/broker/balance/shedding.ts'
 
 /** Returns `WORK>TARGET` for each move of a saturated thread. A negative work marks a partition that cannot move. */

@@ -3,10 +3,10 @@
  * decision is made by the broker's own code: Traffic, Affinity, ThreadLoad, LoadBoard and Balancer.
  */
 import { Traffic } from '../../../src/actors/partition/traffic.ts'
-import type { ActorId, ThreadIndex } from '../../../src/base/domain/ids.ts'
+import type { ActorId, ThreadIndex } from '../../../src/base/ids.ts'
 import type { RandomSource } from '../../../src/base/prng.ts'
 import { Balancer, type MoveReason } from '../../../src/broker/balance/balancer.ts'
-import { createLoadBoard, type LoadBoard } from '../../../src/runtime/load-board.ts'
+import { createLoadBoard, type LoadBoard } from '../../../src/runtime/threads/load-board.ts'
 import { Affinity, itineraryFrom } from '../../../src/net/kafka/moves/affinity.ts'
 import { ThreadLoad } from '../../../src/net/kafka/moves/thread-load.ts'
 import type { ClientTraits, PartitionTraits, Phase, Scenario } from './scenario.ts'

@@ -1,6 +1,6 @@
 /** A short round of the model, and the mutants that it must find. */
 import t from 'tap'
-import { LoadBoard } from '../../../src/runtime/load-board.ts'
+import { LoadBoard } from '../../../src/runtime/threads/load-board.ts'
 import { testSeeds } from '../../seeds.ts'
 import { runModel } from './model.ts'
 

@@ -1,7 +1,7 @@
 /** Checks that partitions and connections come to rest after each change of the load, and in a good place. */
 import assert from 'node:assert/strict'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { LoadBoard } from '../../../src/runtime/load-board.ts'
+import { LoadBoard } from '../../../src/runtime/threads/load-board.ts'
 import { Machine, type Move } from './machine.ts'
 import { drawScenario } from './scenario.ts'
 

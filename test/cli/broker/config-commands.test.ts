@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
-import { settingNames } from '../../../src/base/config/config.ts'
+import { settingNames } from '../../../src/config/config.ts'
 import { type Output, runHere } from '../in-process.ts'
 
 interface Shown {

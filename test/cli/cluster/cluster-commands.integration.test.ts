@@ -1,7 +1,7 @@
 /** Tests the cluster commands against a fake controller. Most cases run in-process, which is faster. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { featureRange } from '../../../src/base/versions.ts'
 import { type AnyMessage, brokerImage, clusterImage, NetworkKit, partitionImage, topic } from '../../net/network-kit.ts'
 import { type Output, runHere } from '../in-process.ts'

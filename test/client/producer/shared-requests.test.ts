@@ -1,9 +1,9 @@
 /** Tests that batches share requests, and that each partition keeps its guarantees when they do. */
 import { channel } from 'node:diagnostics_channel'
 import t, { type Test } from 'tap'
-import { ProducerState } from '../../../src/actors/partition/producer-state.ts'
+import { ProducerState } from '../../../src/actors/partition/writing/producer-state.ts'
 import { formatAddress, type HostPort } from '../../../src/base/address.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { Cluster } from '../../../src/client/cluster/cluster.ts'
 import { Connection } from '../../../src/client/cluster/connection.ts'

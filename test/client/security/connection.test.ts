@@ -1,6 +1,6 @@
 /** Logins and throttle times of one connection, before brokers with scripted responses. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { Cluster, type ClusterOptions } from '../../../src/client/cluster/cluster.ts'
 import type { Connection } from '../../../src/client/cluster/connection.ts'
 import { RingMQ } from '../../../src/client/index.ts'

@@ -5,7 +5,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { jobsTopic } from '../../../src/base/domain/internal-topics.ts'
+import { jobsTopic } from '../../../src/domain/internal-topics.ts'
 import { Cluster } from '../../cluster/cluster.ts'
 import { openNetwork } from '../../cluster/network.ts'
 import { freePort } from '../../ports.ts'

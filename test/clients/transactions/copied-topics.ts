@@ -1,5 +1,5 @@
 /** The two topics of a chain: one is written to without a pause, both are read as readers of committed messages do. */
-import { errorName } from '../../../src/base/domain/error-code.ts'
+import { errorName } from '../../../src/domain/error-code.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { listOffsets } from '../../../src/protocol/apis/list-offsets.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'

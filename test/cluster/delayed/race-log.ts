@@ -1,5 +1,5 @@
 /** Extracts the order of events from the files of a partition's replica. */
-import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
+import { PendingStatus } from '../../../src/domain/pending-status.ts'
 import { EntryCursor, isEntry, isJoined } from '../../../src/pending/entries.ts'
 import { Codec, decompress } from '../../../src/record/compression.ts'
 import { ControlType } from '../../../src/record/control-types.ts'

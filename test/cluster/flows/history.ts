@@ -1,5 +1,5 @@
 /** Compares the result of each flow with what its workers have reported. */
-import type { ChildFailurePolicy } from '../../../src/jobs/storage-features.ts'
+import type { ChildFailurePolicy } from '../../../src/jobs/storage/storage-features.ts'
 import type { FlowResult, Report } from './reports.ts'
 
 const examplesMax = 3

@@ -3,10 +3,10 @@
  * no result is lost. Workers bury and release some jobs, and some flows are cancelled.
  */
 import { setTimeout as pause } from 'node:timers/promises'
-import { jobsTopic } from '../../../src/base/domain/internal-topics.ts'
+import { jobsTopic } from '../../../src/domain/internal-topics.ts'
 import { RingMQError } from '../../../src/client/errors/error.ts'
-import { BrokerStorage } from '../../../src/jobs/broker-storage.ts'
-import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../../../src/jobs/storage-features.ts'
+import { BrokerStorage } from '../../../src/jobs/broker/broker-storage.ts'
+import type { ChildFailurePolicy, NewFlowJob, StoredStatus } from '../../../src/jobs/storage/storage-features.ts'
 import { until } from '../../until.ts'
 import { Killer } from '../delayed/killer.ts'
 import type { Stage } from '../delayed/stage.ts'

@@ -3,8 +3,8 @@ import { writeSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { RingMQError } from '../../../src/client/errors/error.ts'
-import { BrokerStorage } from '../../../src/jobs/broker-storage.ts'
-import type { StoredJob } from '../../../src/jobs/storage.ts'
+import { BrokerStorage } from '../../../src/jobs/broker/broker-storage.ts'
+import type { StoredJob } from '../../../src/jobs/storage/storage.ts'
 import { type FlowResult, flowTopics, type Report } from './reports.ts'
 
 const lanes = 8

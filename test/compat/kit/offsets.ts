@@ -1,5 +1,5 @@
 /** Offsets as the protocol reports them. An SDK would conceal a position that is out of range by resetting it. */
-import { errorName } from '../../../src/base/domain/error-code.ts'
+import { errorName } from '../../../src/domain/error-code.ts'
 import { levelFeature } from '../../../src/base/versions.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import type { ClusterClient } from '../../cluster/cluster-client.ts'

@@ -1,7 +1,7 @@
 /** The conformance tests of the optional features. A storage passes those of its features, and rejects the others. */
 import type { Test } from 'tap'
 import { JobQueue } from '../../../src/jobs/job-queue.ts'
-import type { JobStorage } from '../../../src/jobs/storage.ts'
+import type { JobStorage } from '../../../src/jobs/storage/storage.ts'
 import { control } from './control.ts'
 import { flows } from './flows.ts'
 import type { Check, FeatureSubject, FullStorage } from './kit.ts'

@@ -1,5 +1,5 @@
 /** Cancelling, debounce, pauses, searches, stack traces and trace context. */
-import type { JobState, SeenJob } from '../../../src/jobs/storage.ts'
+import type { JobState, SeenJob } from '../../../src/jobs/storage/storage.ts'
 import { until } from '../../until.ts'
 import { newJob } from '../kit.ts'
 import {

@@ -1,5 +1,5 @@
 /** The conformance tests of flows. All jobs are in one topic, because a Redis cluster allows no other flows. */
-import type { ChildFailurePolicy, NewFlowJob } from '../../../src/jobs/storage-features.ts'
+import type { ChildFailurePolicy, NewFlowJob } from '../../../src/jobs/storage/storage-features.ts'
 import { newJob } from '../kit.ts'
 import {
   bodiesOf,

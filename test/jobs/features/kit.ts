@@ -1,6 +1,6 @@
 /** What the conformance tests of the optional features share. */
 import type { Test } from 'tap'
-import type { JobStorage, NewJob, Outcome, StoredJob } from '../../../src/jobs/storage.ts'
+import type { JobStorage, NewJob, Outcome, StoredJob } from '../../../src/jobs/storage/storage.ts'
 import { until } from '../../until.ts'
 import type { Subject } from '../conformance.ts'
 import { claim } from '../kit.ts'

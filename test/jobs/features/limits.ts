@@ -1,5 +1,5 @@
 /** The conformance tests of keys and limits. */
-import type { NewJob } from '../../../src/jobs/storage.ts'
+import type { NewJob } from '../../../src/jobs/storage/storage.ts'
 import { newJob } from '../kit.ts'
 import { bodiesOf, bodyOf, type Check, deleted, end, kicked, take } from './kit.ts'
 

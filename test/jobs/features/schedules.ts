@@ -1,7 +1,7 @@
 /** The conformance tests of schedules. */
 import type { Timing } from '../../../src/base/timing/timing.ts'
 import { type JobScheduleTiming, timingOf } from '../../../src/client/schedule-timing.ts'
-import type { NewSchedule, SeenSchedule } from '../../../src/jobs/storage-features.ts'
+import type { NewSchedule, SeenSchedule } from '../../../src/jobs/storage/storage-features.ts'
 import { until } from '../../until.ts'
 import { newJob } from '../kit.ts'
 import {

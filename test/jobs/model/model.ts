@@ -1,5 +1,5 @@
 /**
- * The job queue as its contract describes it (`src/jobs/storage*.ts`), without any of its code. It is a list of jobs
+ * The job queue as its contract describes it (`src/jobs/storage/`), without any of its code. It is a list of jobs
  * that is searched for every question. No job ever leaves it: whether one is blocked, failed or gone is derived.
  *
  * Each method takes one atomic step, and returns what the caller must see. Where the contract leaves a choice, such as

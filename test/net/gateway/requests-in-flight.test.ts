@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { ActorId } from '../../../src/base/domain/ids.ts'
+import type { ActorId } from '../../../src/base/ids.ts'
 import { RequestsInFlight } from '../../../src/net/gateway/requests-in-flight.ts'
 import type { Reply } from '../../../src/runtime/actor.ts'
 

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { CheckQueue } from '../../../src/net/login/check-queue.ts'
-import { createSharedSlots, SharedSlots } from '../../../src/runtime/shared-slots.ts'
+import { createSharedSlots, SharedSlots } from '../../../src/runtime/threads/shared-slots.ts'
 
 function open (shared = createSharedSlots(2), thread = 0) {
   const time = { ms: 0 }

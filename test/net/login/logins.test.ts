@@ -5,7 +5,7 @@ import { createMetrics, MetricRow, metrics } from '../../../src/base/metrics/met
 import type { PeerCertificate } from '../../../src/net/client-socket.ts'
 import { SecurityCache } from '../../../src/net/gateway/security-cache.ts'
 import { type LoginResult, Logins, type SaslStep } from '../../../src/net/login/logins.ts'
-import { createSharedSlots, SharedSlots } from '../../../src/runtime/shared-slots.ts'
+import { createSharedSlots, SharedSlots } from '../../../src/runtime/threads/shared-slots.ts'
 import { bytesOf, textOf } from '../../../src/sasl/message-text.ts'
 import { bearerAcknowledgement, writeBearer } from '../../../src/sasl/oauth-bearer.ts'
 import { ScramClient, ScramPassword } from '../../../src/sasl/scram-client.ts'

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import net from 'node:net'
 import type { Test } from 'tap'
 import type { PeerAddress } from '../../../src/replica/link-messages.ts'
-import type { MemberId, NodeId } from '../../../src/base/domain/ids.ts'
+import type { MemberId, NodeId } from '../../../src/base/ids.ts'
 import {
   FrameKey,
   type Hello,

@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { MemberId } from '../../../src/base/domain/ids.ts'
+import type { MemberId } from '../../../src/base/ids.ts'
 import { Liveness, livenessPace } from '../../../src/net/peers/liveness.ts'
 
 const { beatMs } = livenessPace

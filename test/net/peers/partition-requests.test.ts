@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import type { ClaimJobs, FinishJob, JobsClaimed, PutJobs } from '../../../src/actors/jobs/messages.ts'
 import type { Message } from '../../../src/base/effect.ts'
-import type { MemberId, RaftGroupKey } from '../../../src/base/domain/ids.ts'
+import type { MemberId, RaftGroupKey } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { FrameKey } from '../../../src/net/peers/frames.ts'
 import { openBytesMax } from '../../../src/net/peers/outgoing-requests.ts'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Message } from '../../../src/base/effect.ts'
-import type { MemberId, Term } from '../../../src/base/domain/ids.ts'
+import type { MemberId, Term } from '../../../src/base/ids.ts'
 import { metrics, peerDropReasons } from '../../../src/base/metrics/metrics.ts'
 import { beatFrame, Purpose, welcomeFrame } from '../../../src/net/peers/frames.ts'
 import type { RaftMessage } from '../../../src/raft/messages.ts'

@@ -1,6 +1,6 @@
 import fc from '../../properties.ts'
 import t from 'tap'
-import type { ActorId, RaftGroupKey } from '../../../src/base/domain/ids.ts'
+import type { ActorId, RaftGroupKey } from '../../../src/base/ids.ts'
 import { RaftGroups } from '../../../src/net/peers/raft-groups.ts'
 import { readGroupKey } from '../../../src/raft/wire.ts'
 import { groupKeys } from '../../raft/messages.ts'

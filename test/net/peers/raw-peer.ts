@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import net from 'node:net'
 import type { Test } from 'tap'
-import type { MemberId } from '../../../src/base/domain/ids.ts'
+import type { MemberId } from '../../../src/base/ids.ts'
 import {
   FrameKey,
   type Hello,

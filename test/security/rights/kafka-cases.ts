@@ -2,7 +2,7 @@
  * The rights that Kafka's APIs need. Many requests fail after the check, or change nothing, so that the scene lasts for
  * all trials.
  */
-import { Operation, PatternType, Permission, ResourceType } from '../../../src/base/domain/acl.ts'
+import { Operation, PatternType, Permission, ResourceType } from '../../../src/domain/acl.ts'
 import { batchOf } from '../../broker/requests.ts'
 import { nowhere, timeoutMs, unknownId } from '../../clients/answers/probe.ts'
 import { type Case, casesOf, type Facts } from './case.ts'

@@ -1,5 +1,5 @@
 /** The rights that RingMQ's own APIs need. */
-import { Operation, ResourceType } from '../../../src/base/domain/acl.ts'
+import { Operation, ResourceType } from '../../../src/domain/acl.ts'
 import { timingOf } from '../../../src/client/schedule-timing.ts'
 import { batchOf } from '../../broker/requests.ts'
 import { timeoutMs } from '../../clients/answers/probe.ts'

@@ -3,8 +3,8 @@
  * a transaction both inside and outside the prefix that the grants cover.
  */
 import type { Timing } from '../../../src/base/timing/timing.ts'
-import { Operation } from '../../../src/base/domain/acl.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { Operation } from '../../../src/domain/acl.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { apis } from '../../../src/protocol/apis.ts'
 import type { RawClient } from '../../broker/raw-client.ts'
 import { append, batchOf, createTopic } from '../../broker/requests.ts'

@@ -1,5 +1,5 @@
 /** Makes the topic that everybody else uses, and tries until that is done. */
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { levelFeature } from '../../../src/base/versions.ts'
 import { apiVersions } from '../../../src/protocol/apis/api-versions.ts'
 import { createTopics } from '../../../src/protocol/apis/create-topics.ts'

@@ -3,7 +3,7 @@
  * transactions of the newer protocol, which it leaves open for a while and then commits or aborts. When a batch or a
  * transaction is rejected, it asks for a new identity, which also aborts the transaction.
  */
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { endTxn } from '../../../src/protocol/apis/end-txn.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'

@@ -2,8 +2,8 @@
  * Prepares half messages in one partition of a topic, and decides them: soon, late, again and against each other, by
  * their ids and by the names of their transactions; and when the broker asks.
  */
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import type { PendingStatus } from '../../../src/base/domain/pending-status.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import type { PendingStatus } from '../../../src/domain/pending-status.ts'
 import { halfCheck } from '../../../src/protocol/apis/half-check.ts'
 import { halfCommit } from '../../../src/protocol/apis/half-commit.ts'
 import { halfPrepare } from '../../../src/protocol/apis/half-prepare.ts'

@@ -2,8 +2,8 @@
  * The job queue of one cluster: clients that put jobs, workers that reserve them and do all that can be done with them,
  * or fall silent, and somebody who kicks and pauses tubes. In the end a last worker takes what is left.
  */
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
-import { jobsTopic } from '../../../src/base/domain/internal-topics.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
+import { jobsTopic } from '../../../src/domain/internal-topics.ts'
 import { jobFinish } from '../../../src/protocol/apis/job-finish.ts'
 import { jobPut } from '../../../src/protocol/apis/job-put.ts'
 import { jobTubes } from '../../../src/protocol/apis/job-tubes.ts'

@@ -3,7 +3,7 @@
  * answered or given up. Idempotent as Kafka's clients are: what is sent again keeps its sequence. A producer that has
  * given a batch up begins anew under another identity, as nobody knows what became of the batch.
  */
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
 import { crcOf } from '../../../src/record/record-batch.ts'

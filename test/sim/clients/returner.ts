@@ -1,5 +1,5 @@
 /** A client that comes back to a cluster after a long time. Each of its errands is repeated until it succeeds. */
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
 import { jobPut } from '../../../src/protocol/apis/job-put.ts'

@@ -3,7 +3,7 @@
  * deletions remove what they write. The invariants compare each of their responses with the committed log instead.
  */
 import { offsetQuery } from '../../../src/actors/partition/messages.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { AnyApi, RequestToWrite } from '../../../src/protocol/api.ts'
 import { deleteRecords } from '../../../src/protocol/apis/delete-records.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'

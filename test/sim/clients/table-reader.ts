@@ -2,7 +2,7 @@
  * Reads the committed records of a compacted partition from its start to its end, again and again. A pass stays with
  * one leader, because each replica keeps tombstones only for its own readers.
  */
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { fetch } from '../../../src/protocol/apis/fetch.ts'
 import { listOffsets } from '../../../src/protocol/apis/list-offsets.ts'
 import { nextOffsetOf } from '../../../src/record/record-batch.ts'

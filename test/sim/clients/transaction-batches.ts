@@ -3,7 +3,7 @@
  * until it is answered or given up. What cannot be sent again ends the transaction, and its producer decides how to go
  * on.
  */
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { ResponseToRead } from '../../../src/protocol/api.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'
 import { crcOf } from '../../../src/record/record-batch.ts'

@@ -3,7 +3,7 @@
  * ones too. Where not every write is synced, a disk may lose what was acknowledged while the acknowledgement is on its
  * way; whose did knows it, and is in doubt. So does a broker whose files were removed.
  */
-import type { MemberId } from '../../../src/base/domain/ids.ts'
+import type { MemberId } from '../../../src/base/ids.ts'
 import { hasQuorum } from '../../../src/raft/configuration.ts'
 import { entryAt, type Entry, type GroupView, type Moving, type ReplicaView } from '../group-view.ts'
 import type { Invariant, Promises, Violate } from '../invariant.ts'

@@ -3,7 +3,7 @@
  * which they refuse. Looked at whenever something is put into one, and once more at the end, when nothing may be left
  * waiting.
  */
-import type { SystemStats } from '../../../src/runtime/system-options.ts'
+import type { SystemStats } from '../../../src/runtime/actors/system-options.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 
 /** The clients of a run have some hundred requests under way at most, and each leads to a few messages at a time. */

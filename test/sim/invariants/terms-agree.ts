@@ -2,7 +2,7 @@
  * When a log is opened, its list of terms says of each batch what the batch itself says: Raft compares logs by that
  * list.
  */
-import type { Offset } from '../../../src/base/domain/ids.ts'
+import type { Offset } from '../../../src/base/ids.ts'
 import type { GroupView, ReplicaView } from '../group-view.ts'
 import type { Invariant, Violate } from '../invariant.ts'
 

@@ -2,7 +2,7 @@
  * Purging never makes an intact member give up its log. A member is intact from the time it holds all that may have
  * been purged, until it loses its files or a leader writes a compaction entry for a group without it.
  */
-import type { MemberId } from '../../../src/base/domain/ids.ts'
+import type { MemberId } from '../../../src/base/ids.ts'
 import { membersOf } from '../../../src/raft/configuration.ts'
 import { compactionOf } from '../compaction-view.ts'
 import { type Entry, entryAt, type GroupView, type ReplicaView } from '../group-view.ts'

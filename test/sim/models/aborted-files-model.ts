@@ -3,13 +3,13 @@
  * goes from memory into files beside closed segments, which may be lost or damaged: readers of committed messages must
  * get what a plain list of the log says.
  */
-import { fileAborted, filingPace } from '../../../src/actors/partition/aborted-filing.ts'
+import { fileAborted, filingPace } from '../../../src/actors/partition/transactions/aborted-filing.ts'
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
-import type { Offset } from '../../../src/base/domain/ids.ts'
+import type { Offset } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { BlockPool } from '../../../src/log/block-pool.ts'
+import { BlockPool } from '../../../src/log/writing/block-pool.ts'
 import type { FlushMode, LogReplay } from '../../../src/log/log.ts'
-import { SegmentReader } from '../../../src/log/segment-reader.ts'
+import { SegmentReader } from '../../../src/log/reading/segment-reader.ts'
 import { stamp } from '../../../src/record/record-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { isMarker, markerBatch, markerOf } from '../../../src/record/transaction-marker.ts'

@@ -5,7 +5,7 @@
  */
 import type { TransactionMarker, TransactionReply } from '../../../src/actors/transactions/messages.ts'
 import type { Identity } from '../../../src/actors/transactions/transaction-entry.ts'
-import { ErrorCode } from '../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { Reply } from '../../../src/runtime/actor.ts'
 import { parts, TransactionKit } from '../../actors/transactions/transaction-kit.ts'
 import { Draws } from './draws.ts'

@@ -4,7 +4,7 @@
  * committed, who becomes a voter has said that it forgot nothing, and a read that was confirmed sees all that was
  * committed before it was asked for.
  */
-import type { MemberId, Offset } from '../../../src/base/domain/ids.ts'
+import type { MemberId, Offset } from '../../../src/base/ids.ts'
 import type { Replica } from '../../../src/replica/replica.ts'
 import type { RaftMessage } from '../../../src/raft/messages.ts'
 import type { Node } from '../../replica/kit.ts'

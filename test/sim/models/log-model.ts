@@ -10,11 +10,11 @@
  */
 import { basename } from 'node:path'
 import { inspect } from 'node:util'
-import type { Offset, Term } from '../../../src/base/domain/ids.ts'
+import type { Offset, Term } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
-import { BlockPool } from '../../../src/log/block-pool.ts'
+import { BlockPool } from '../../../src/log/writing/block-pool.ts'
 import type { FlushMode, LogReplay } from '../../../src/log/log.ts'
-import { offsetOfName, segmentPath } from '../../../src/log/segment.ts'
+import { offsetOfName, segmentPath } from '../../../src/log/segments/segment.ts'
 import { isGap } from '../../../src/record/gap-batch.ts'
 import {
   baseOffsetOf,

@@ -3,7 +3,7 @@
  * snapshot: the next batch of each is taken, and one that was cut off is no duplicate.
  */
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
-import type { Offset } from '../../../src/base/domain/ids.ts'
+import type { Offset } from '../../../src/base/ids.ts'
 import { stamp } from '../../../src/record/record-batch.ts'
 import { buildBatch } from '../../../src/record/records.ts'
 import { Draws } from './draws.ts'

@@ -5,7 +5,7 @@
  * meanwhile.
  */
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
-import type { Offset } from '../../../src/base/domain/ids.ts'
+import type { Offset } from '../../../src/base/ids.ts'
 import type { AbortedRange } from '../../../src/log/aborted-range.ts'
 import { AbortedRanges } from '../../../src/log/aborted-ranges.ts'
 import { stamp } from '../../../src/record/record-batch.ts'

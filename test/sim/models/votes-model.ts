@@ -3,7 +3,7 @@
  * and power is lost. What was called saved, and what a start has found, is there at the next start, unless something
  * newer is.
  */
-import type { Term } from '../../../src/base/domain/ids.ts'
+import type { Term } from '../../../src/base/ids.ts'
 import { seededRandom } from '../../../src/base/prng.ts'
 import { type HardState, HardStateStore } from '../../../src/disk/hard-state-store.ts'
 import { FaultyDisk } from '../../disk/faulty-disk.ts'

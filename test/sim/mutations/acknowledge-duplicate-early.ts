@@ -1,4 +1,4 @@
-import { ProducerState } from '../../../src/actors/partition/producer-state.ts'
+import { ProducerState } from '../../../src/actors/partition/writing/producer-state.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const acknowledgeDuplicateEarly: Mutation = {

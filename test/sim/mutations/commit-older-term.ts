@@ -1,4 +1,4 @@
-import type { Offset } from '../../../src/base/domain/ids.ts'
+import type { Offset } from '../../../src/base/ids.ts'
 import { quorumEnd } from '../../../src/raft/quorum.ts'
 import { Raft } from '../../../src/raft/raft.ts'
 import { override, type Mutation } from './mutation.ts'

@@ -1,7 +1,7 @@
 import { Raft } from '../../../src/raft/raft.ts'
 import { isJoint } from '../../../src/raft/configuration.ts'
 import { quorumEnd } from '../../../src/raft/quorum.ts'
-import type { Offset } from '../../../src/base/domain/ids.ts'
+import type { Offset } from '../../../src/base/ids.ts'
 import { override, type Mutation } from './mutation.ts'
 
 export const countNewMajorityOnly: Mutation = {

@@ -1,7 +1,7 @@
 /** Bugs in the handling of a disk that fails for a while. */
 import { DataDirectory } from '../../../src/disk/data-directory.ts'
 import { Log } from '../../../src/log/log.ts'
-import { SegmentSyncs } from '../../../src/log/segment-syncs.ts'
+import { SegmentSyncs } from '../../../src/log/segments/segment-syncs.ts'
 import { LogFiles } from '../../../src/log/log-files.ts'
 import { type Mutation, override } from './mutation.ts'
 

@@ -1,4 +1,4 @@
-import { PendingStatus } from '../../../src/base/domain/pending-status.ts'
+import { PendingStatus } from '../../../src/domain/pending-status.ts'
 import { Outcomes } from '../../../src/pending/outcomes.ts'
 import { override, type Mutation } from './mutation.ts'
 

@@ -1,11 +1,11 @@
 /** The stores of pending messages, or what else a replica knows of them, are not what its log says. */
 import { PartitionState } from '../../../src/actors/partition/partition-state.ts'
-import type { Offset } from '../../../src/base/domain/ids.ts'
+import type { Offset } from '../../../src/base/ids.ts'
 import { EntryCursor } from '../../../src/pending/entries.ts'
 import { Rows } from '../../../src/pending/rows.ts'
 import { PendingStore } from '../../../src/pending/store.ts'
 import { ControlType } from '../../../src/record/control-types.ts'
-import { SegmentReader } from '../../../src/log/segment-reader.ts'
+import { SegmentReader } from '../../../src/log/reading/segment-reader.ts'
 import { hiddenTypeOf } from '../../../src/record/hidden-batch.ts'
 import { override, overrideGetter, type Mutation } from './mutation.ts'
 

@@ -1,4 +1,4 @@
-import type { Term } from '../../../src/base/domain/ids.ts'
+import type { Term } from '../../../src/base/ids.ts'
 import { HardStateStore } from '../../../src/disk/hard-state-store.ts'
 import { noMember } from '../../../src/raft/configuration.ts'
 import { override, type Mutation } from './mutation.ts'

@@ -4,8 +4,8 @@
  * decision is committed. When it loses leadership, the whole object is discarded: each uncommitted decision is either
  * committed by the next leader or lost, and none of them was acknowledged.
  */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { MemberId, NodeId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { Decided, StateMachineHost } from '../../../replica/state-machine.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import { notKnown, rejection, type ActiveRequest, type Respond, type PlainReply } from '../replies.ts'

@@ -3,7 +3,7 @@
  * same time. Ties go to the broker with the lower overall load. The replicas of a partition go to different racks as
  * far as possible. The result is deterministic.
  */
-import type { MemberId, NodeId } from '../../../base/domain/ids.ts'
+import type { MemberId, NodeId } from '../../../base/ids.ts'
 import type { Members } from '../metadata/record.ts'
 
 /** A broker that may be assigned partitions, with its current load. */

@@ -1,8 +1,8 @@
 /** Decides on changes to the broker settings that the metadata stores. */
-import { allBrokers, isRate, rateRange } from '../../../base/config/replication-rates.ts'
-import { readValue } from '../../../base/config/setting-value.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import type { NodeId } from '../../../base/domain/ids.ts'
+import { allBrokers, isRate, rateRange } from '../../../config/replication-rates.ts'
+import { readValue } from '../../../config/setting-value.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { NodeId } from '../../../base/ids.ts'
 import { brokerConfigLevel } from '../../../base/versions.ts'
 import type { BrokerConfigRequest, NamedResult } from '../messages.ts'
 import type { MetadataRecord } from '../metadata/record.ts'

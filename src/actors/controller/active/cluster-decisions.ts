@@ -1,7 +1,7 @@
 /** Decides requests about brokers, feature levels and reassignments. These functions change no state. */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import type { NodeId, PartitionIndex } from '../../../base/domain/ids.ts'
-import { isClosed, isInternal } from '../../../base/domain/internal-topics.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { NodeId, PartitionIndex } from '../../../base/ids.ts'
+import { isClosed, isInternal } from '../../../domain/internal-topics.ts'
 import { nodesOf } from '../image.ts'
 import { electionsOf } from './leader-choice.ts'
 import type {

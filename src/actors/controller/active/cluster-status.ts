@@ -1,6 +1,6 @@
 /** Describes the cluster for operators and their tools, as the active controller sees it. */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import type { MemberId } from '../../../base/domain/ids.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { MemberId } from '../../../base/ids.ts'
 import type { PlainReply } from '../replies.ts'
 import { brokerImage, presentLeadership } from '../image.ts'
 import type { LeadersTable } from '../leaders-table.ts'

@@ -1,7 +1,7 @@
 /** Applies requested changes to a topic's settings, and validates the result. */
-import { pendingProblem } from '../../../base/domain/pending-level.ts'
-import { listElements, type ReadValue } from '../../../base/config/setting-value.ts'
-import { hasCleanupPolicy, readTopicSetting, topicSetting } from '../../../base/config/topic-config.ts'
+import { pendingProblem } from '../../../domain/pending-level.ts'
+import { listElements, type ReadValue } from '../../../config/setting-value.ts'
+import { hasCleanupPolicy, readTopicSetting, topicSetting } from '../../../config/topic-config.ts'
 import { compactionLevel, dedupLevel } from '../../../base/versions.ts'
 import type { ConfigChange, ConfigRequest } from '../messages.ts'
 

@@ -2,8 +2,8 @@
  * The partition assignments of one request. Each topic's placement counts the load added by earlier topics in the
  * request.
  */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import { internalTopics, isInternal } from '../../../base/domain/internal-topics.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import { internalTopics, isInternal } from '../../../domain/internal-topics.ts'
 import type { RandomSource } from '../../../base/prng.ts'
 import { assignPartitions, type Candidate } from './assignment.ts'
 import type { Members } from '../metadata/record.ts'

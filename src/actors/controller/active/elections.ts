@@ -2,8 +2,8 @@
  * Tracks the requests that wait for leadership transfers to complete. A transfer can fail silently (the leader has
  * died, or its successor fell behind), so every wait has a deadline.
  */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Respond } from '../replies.ts'
 import type { PartitionResult } from '../messages.ts'

@@ -1,6 +1,6 @@
 /** Creates the internal topics, and brings them to their full replication factor once there are enough brokers. */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import {
   closedConfig,
   groupsTopic,
@@ -11,7 +11,7 @@ import {
   internalTopicsLevel,
   isClosed,
   isInternal
-} from '../../../base/domain/internal-topics.ts'
+} from '../../../domain/internal-topics.ts'
 import { uuidHex } from '../../../base/prng.ts'
 import { rejectedTopic } from '../replies.ts'
 import { closedGroups, type OpenGroups } from '../group-handover.ts'

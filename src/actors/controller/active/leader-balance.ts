@@ -2,7 +2,7 @@
  * Moves leadership back to the preferred leaders, because a restarted broker leads nothing. The handovers start after a
  * grace period, as the broker may be about to stop again, and happen a few at a time.
  */
-import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { choosePreferred, type LeaderContext } from './leader-choice.ts'
 
 export interface BalanceLimits {

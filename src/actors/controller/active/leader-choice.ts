@@ -1,6 +1,6 @@
 /** Pure functions that choose partition leaders and plan the necessary handovers. */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import type { MemberId, PartitionIndex } from '../../../base/domain/ids.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { MemberId, PartitionIndex } from '../../../base/ids.ts'
 import type { LeadersTable, Leadership } from '../leaders-table.ts'
 import { noNode, type ElectLeaders, type PartitionResult, type TransferLeaders } from '../messages.ts'
 import { targetOf, type Assignment, type MetadataState, type TopicState } from '../metadata/state.ts'

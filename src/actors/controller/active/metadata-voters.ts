@@ -3,7 +3,7 @@
  * voter for however long that lasts, because replacing it after a timeout could produce two groups that each consider
  * the other dead. A voter is replaced when its node returns with a new data folder, is drained, or is unregistered.
  */
-import type { MemberId } from '../../../base/domain/ids.ts'
+import type { MemberId } from '../../../base/ids.ts'
 import { isJoint, type Configuration } from '../../../raft/configuration.ts'
 import type { Target } from '../../../raft/membership.ts'
 import type { BrokerState, MetadataState } from '../metadata/state.ts'

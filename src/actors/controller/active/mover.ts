@@ -3,8 +3,8 @@
  * lost and the node has returned with a new one. Only a few partitions move at a time, because each new replica copies
  * the whole log over the network.
  */
-import type { MemberId, NodeId, PartitionIndex } from '../../../base/domain/ids.ts'
-import { isClosed, isInternal } from '../../../base/domain/internal-topics.ts'
+import type { MemberId, NodeId, PartitionIndex } from '../../../base/ids.ts'
+import { isClosed, isInternal } from '../../../domain/internal-topics.ts'
 import { chooseReplacement, type Candidate } from './assignment.ts'
 import type { Members, PartitionReassigned } from '../metadata/record.ts'
 import { targetOf, type MetadataState } from '../metadata/state.ts'

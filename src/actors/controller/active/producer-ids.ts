@@ -3,7 +3,7 @@
  * disk write. A new active controller starts after the last block that any predecessor reserved, and the rest of that
  * block is never used.
  */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Respond } from '../replies.ts'
 import type { MetadataState } from '../metadata/state.ts'

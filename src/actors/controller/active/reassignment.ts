@@ -11,7 +11,7 @@
  * Cancelling a reassignment is another reassignment, back to the original replicas: an added replica may already be a
  * voter, and must not simply vanish.
  */
-import type { MemberId, PartitionIndex, TopicId } from '../../../base/domain/ids.ts'
+import type { MemberId, PartitionIndex, TopicId } from '../../../base/ids.ts'
 import { sameMembers, type Members, type PartitionReassigned } from '../metadata/record.ts'
 import { targetOf, type Assignment } from '../metadata/state.ts'
 

@@ -1,6 +1,6 @@
 /** Decides on changes to users, ACLs and quotas. The network actor has already validated the form of each change. */
-import type { Acl, AclFilter } from '../../../base/domain/acl.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import type { Acl, AclFilter } from '../../../domain/acl.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import { securityLevel } from '../../../base/versions.ts'
 import { aclsMatching, isOneAcl } from '../../../security/acl-filter.ts'
 import type { SecurityEdit } from '../../../security/edit.ts'

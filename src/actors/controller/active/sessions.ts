@@ -2,7 +2,7 @@
  * Tracks which brokers the active controller has heard from recently. Sessions are not durable: a new active controller
  * cannot know which brokers were alive, so it gives each of them a full session.
  */
-import type { NodeId } from '../../../base/domain/ids.ts'
+import type { NodeId } from '../../../base/ids.ts'
 
 interface Session {
   seenAt: number

@@ -1,6 +1,6 @@
 /** Decides on the silences of alerts. */
-import { ruleNames, type Silence, silenceLimits } from '../../../base/domain/alert.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { ruleNames, type Silence, silenceLimits } from '../../../domain/alert.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import { suggestion } from '../../../base/text/nearest.ts'
 import { consoleLevel } from '../../../base/versions.ts'
 import type { MetadataState } from '../metadata/state.ts'

@@ -2,12 +2,12 @@
  * Decides requests about topics. These functions return records for valid changes and errors for the rest, and change
  * no state.
  */
-import { isThrottledReplicas } from '../../../base/config/replication-rates.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import type { NodeId, TopicId } from '../../../base/domain/ids.ts'
-import { internalTopic, isInternal } from '../../../base/domain/internal-topics.ts'
+import { isThrottledReplicas } from '../../../config/replication-rates.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { NodeId, TopicId } from '../../../base/ids.ts'
+import { internalTopic, isInternal } from '../../../domain/internal-topics.ts'
 import { uuidHex } from '../../../base/prng.ts'
-import { topicNameProblem } from '../../../base/config/topic-config.ts'
+import { topicNameProblem } from '../../../config/topic-config.ts'
 import { rejectedTopic, zeroId } from '../replies.ts'
 import { alteredConfig, configProblem, newConfig } from './config-decisions.ts'
 import { Draft, problem, type Problem, type TopicContext } from './draft.ts'

@@ -7,7 +7,7 @@
  * This happens after a grace period. A controller that was paused sees all brokers as silent when it wakes, and hears
  * from them, or from its successor, a moment later.
  */
-import type { MemberId, PartitionIndex, Term, TopicId } from '../../../base/domain/ids.ts'
+import type { MemberId, PartitionIndex, Term, TopicId } from '../../../base/ids.ts'
 import { chooseSuccessor, type LeaderContext } from './leader-choice.ts'
 import type { MetadataState } from '../metadata/state.ts'
 

@@ -3,7 +3,7 @@
  * piece of local state: the partitions that may have files on this broker.
  */
 import type { Founder } from '../../../base/address.ts'
-import type { TopicId } from '../../../base/domain/ids.ts'
+import type { TopicId } from '../../../base/ids.ts'
 import type { StateMachine } from '../../../replica/log-entries.ts'
 import type { MetadataRecord } from './record.ts'
 import { packState, unpackState, type Held, type PackedState } from './snapshot.ts'

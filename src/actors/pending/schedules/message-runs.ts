@@ -2,8 +2,8 @@
  * The runs of a partition's schedules. Each is a message in the data batch that is joined to the schedules' changes.
  * A schedule's payload is its message as one encoded record.
  */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import type { Offset } from '../../../base/domain/ids.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Offset } from '../../../base/ids.ts'
 import { type EntryWriter, joinedFlag } from '../../../pending/entries.ts'
 import { batchHeaderBytes, setLogAppendTime } from '../../../record/record-batch.ts'
 import { buildBatch, encodeRecords, readRecords, type RecordInput } from '../../../record/records.ts'

@@ -7,8 +7,8 @@
  * - The owner's producers and other schedules may keep its quota in debt for ever. A tick therefore pays when it falls
  *   due, and waits only for the debt that was there before it.
  */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import type { Owner } from '../../../base/domain/owner.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Owner } from '../../../domain/owner.ts'
 import type { RunTemplate } from '../../partition/messages.ts'
 import type { OwnerRights, ScheduleParts } from './parts.ts'
 import { flowTubesOf, type Rejection } from './runs.ts'

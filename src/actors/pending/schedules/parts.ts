@@ -1,7 +1,7 @@
 /** The state that the components of a leader's schedules share. */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import type { Offset } from '../../../base/domain/ids.ts'
-import type { Owner } from '../../../base/domain/owner.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Offset } from '../../../base/ids.ts'
+import type { Owner } from '../../../domain/owner.ts'
 import type { ZoneTable } from '../../../base/timing/zones.ts'
 import { jobControlLevel } from '../../../base/versions.ts'
 import type { EntryWriter } from '../../../pending/entries.ts'

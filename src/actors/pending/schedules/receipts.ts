@@ -3,7 +3,7 @@
  * a row in the state of a schedule, but without a rule. It is written in the batch of its change, so every later leader
  * has it, even if the schedule is gone.
  */
-import { PendingStatus } from '../../../base/domain/pending-status.ts'
+import { PendingStatus } from '../../../domain/pending-status.ts'
 import { isAhead } from '../../../base/timing/timetable.ts'
 import { RowState } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'

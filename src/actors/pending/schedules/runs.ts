@@ -1,6 +1,6 @@
 /** The differences between the schedules of messages and those of jobs: the form of a run, and the rights. */
-import type { Operation } from '../../../base/domain/acl.ts'
-import type { Offset } from '../../../base/domain/ids.ts'
+import type { Operation } from '../../../domain/acl.ts'
+import type { Offset } from '../../../base/ids.ts'
 import { bodyHeadBytes, finishBody } from '../../../pending/body.ts'
 import type { EntryWriter } from '../../../pending/entries.ts'
 import type { Outbox } from '../../../runtime/actor.ts'

@@ -2,8 +2,8 @@
  * Writes the changes that clients ask for. The caller has checked the rights, and that the schedule is free. Each
  * change is one batch with its receipt, and gets its response when the store has applied that.
  */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
-import { PendingStatus } from '../../../base/domain/pending-status.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import { PendingStatus } from '../../../domain/pending-status.ts'
 import { afterPause, afterRun, afterSet, dropUntil, planTrigger } from '../../../base/timing/progression.ts'
 import { Timetable } from '../../../base/timing/timetable.ts'
 import { hasSameTicks, ruleOf, schedulesMax } from '../../../base/timing/timing.ts'

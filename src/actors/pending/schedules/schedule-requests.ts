@@ -7,8 +7,8 @@
  *                                  -> show, trigger                 body read -> respond, or ScheduleChanges
  * ```
  */
-import { nameIn, Operation } from '../../../base/domain/acl.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { nameIn, Operation } from '../../../domain/acl.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import { normalCron } from '../../../base/timing/cron.ts'
 import { afterSet } from '../../../base/timing/progression.ts'
 import { Timetable } from '../../../base/timing/timetable.ts'

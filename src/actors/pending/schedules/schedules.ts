@@ -10,7 +10,7 @@
  * ```
  */
 import type { Message } from '../../../base/effect.ts'
-import type { Offset } from '../../../base/domain/ids.ts'
+import type { Offset } from '../../../base/ids.ts'
 import { skewMsMax } from '../../../base/timing/timetable.ts'
 import { systemZones, type ZoneTable } from '../../../base/timing/zones.ts'
 import { EntryWriter } from '../../../pending/entries.ts'

@@ -1,6 +1,6 @@
 /** The routes for the cluster, its brokers, and the placement of replicas. */
 import { admissionLevel } from '../../../base/versions.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import { ClusterAdmin, type ClusterStatus } from '../../../client/admin/cluster-admin.ts'
 import { type Move, planAdd, planDrain, PlanError, usable } from '../../../client/admin/reassignment-plan.ts'
 import { check, isDenial } from '../../../client/errors/broker-error.ts'

@@ -1,6 +1,6 @@
 /** The routes for tubes and jobs. */
-import { jobsTopic } from '../../../base/domain/internal-topics.ts'
-import { endlessPauseMs, jobBounds } from '../../../base/domain/job-bounds.ts'
+import { jobsTopic } from '../../../domain/internal-topics.ts'
+import { endlessPauseMs, jobBounds } from '../../../domain/job-bounds.ts'
 import { cryptoRandom, uint53 } from '../../../base/prng.ts'
 import { shown } from '../../../client/errors/error.ts'
 import type { ClaimedJob, SeenJob, TubeCounts } from '../../../client/jobs/job-client.ts'

@@ -1,6 +1,6 @@
 /** The routes for the schedules of topics and tubes. */
 import { systemClock } from '../../../base/clock.ts'
-import { jobsTopic } from '../../../base/domain/internal-topics.ts'
+import { jobsTopic } from '../../../domain/internal-topics.ts'
 import { exactDuration } from '../../../base/text/units.ts'
 import { Timetable } from '../../../base/timing/timetable.ts'
 import { timingProblem } from '../../../base/timing/timing.ts'

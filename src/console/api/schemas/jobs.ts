@@ -1,6 +1,6 @@
 /** The endpoints for tubes and jobs. */
 import * as v from 'valibot'
-import { jobBounds } from '../../../base/domain/job-bounds.ts'
+import { jobBounds } from '../../../domain/job-bounds.ts'
 import {
   boundedBytes,
   bytes,

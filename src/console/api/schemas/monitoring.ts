@@ -1,6 +1,6 @@
 /** The endpoints for history, alerts, silences and webhooks. */
 import * as v from 'valibot'
-import { ruleNames, silenceLimits } from '../../../base/domain/alert.ts'
+import { ruleNames, silenceLimits } from '../../../domain/alert.ts'
 import { historyRanges, seriesNames } from '../../../base/metrics/series.ts'
 import { doc, duration, flag, incomplete, int32, known, text } from './common.ts'
 import { endpoint, type Shape } from './endpoint.ts'

@@ -1,6 +1,6 @@
 /** Searches the partitions of a topic within a budget, and merges their matches by time. */
 import { systemClock } from '../../../base/clock.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import type { Isolation } from '../../../client/cluster/isolation.ts'
 import { fetchPartition } from '../../../client/cluster/wire.ts'

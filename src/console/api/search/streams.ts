@@ -1,7 +1,7 @@
 /** The responses that go on while the client reads them: tails and exports. */
 import { writeJson } from '../../../base/text/json-text.ts'
 import { systemClock } from '../../../base/clock.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import { BrokerError } from '../../../client/errors/broker-error.ts'
 import { sleep } from '../../../client/timers.ts'
 import type { Door } from '../../door.ts'

@@ -1,6 +1,6 @@
 /** Finds consumer groups and their committed offsets, without creating the topic that stores them. */
-import { errorName } from '../../../base/domain/error-code.ts'
-import { groupsTopic } from '../../../base/domain/internal-topics.ts'
+import { errorName } from '../../../domain/error-code.ts'
+import { groupsTopic } from '../../../domain/internal-topics.ts'
 import type { GroupOffset } from '../../../client/admin/group-admin.ts'
 import { check } from '../../../client/errors/broker-error.ts'
 import { describeGroups } from '../../../protocol/apis/describe-groups.ts'

@@ -1,5 +1,5 @@
 /** Finds and changes a job on behalf of a route, and explains why that has failed. */
-import { jobsTopic } from '../../../base/domain/internal-topics.ts'
+import { jobsTopic } from '../../../domain/internal-topics.ts'
 import type { JobToFinish, SeenJob } from '../../../client/jobs/job-client.ts'
 import { whyUnchanged } from '../../../client/jobs/unchanged-job.ts'
 import type { Door } from '../../door.ts'

@@ -1,5 +1,5 @@
 /** Finds the partitions that hold delayed messages, half messages or schedules. */
-import { ErrorCode, errorName } from '../../../base/domain/error-code.ts'
+import { ErrorCode, errorName } from '../../../domain/error-code.ts'
 import type { TopicInfo } from '../../../client/cluster/cluster.ts'
 import { idOf, idsOf } from '../../../client/cluster/topic-ids.ts'
 import type { PartitionTotals } from '../../../client/delayed/delayed-list.ts'

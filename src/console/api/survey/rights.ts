@@ -1,6 +1,6 @@
 /** Asks the brokers about the caller's rights, where a response alone does not tell a denial from an absence. */
-import { Operation, ResourceType, tubeResource } from '../../../base/domain/acl.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { Operation, ResourceType, tubeResource } from '../../../domain/acl.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import { brokerError } from '../../../client/errors/broker-error.ts'
 import { explainAccess } from '../../../protocol/apis/explain-access.ts'
 import type { Door } from '../../door.ts'

@@ -3,7 +3,7 @@
  * one: here a source that fails or is slow leaves a gap, which the response names.
  */
 import { systemClock } from '../../../base/clock.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import type { BrokerInfo, TopicInfo } from '../../../client/cluster/cluster.ts'
 import { beforeDeadline } from '../../../client/deadlines.ts'
 import { BrokerError, isDenial } from '../../../client/errors/broker-error.ts'

@@ -1,6 +1,6 @@
 /** The broker as a client of an OpenID Connect provider. This module is loaded only if sign-in is configured. */
 import * as oidc from 'openid-client'
-import type { BrokerConfig } from '../../../base/config/config.ts'
+import type { BrokerConfig } from '../../../config/config.ts'
 import { callbackPath } from '../../../base/public-url.ts'
 import type { ProviderAccess } from '../../../security/security-files.ts'
 import { ProviderDown, providerFetch } from './provider-fetch.ts'

@@ -9,7 +9,7 @@
  * ```
  */
 import type { Clock } from '../../../base/clock.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import { apiIndex, type MetricRow, metrics } from '../../../base/metrics/metrics.ts'
 import type { ResponseOf } from '../../../protocol/api.ts'
 import { apiVersions } from '../../../protocol/apis/api-versions.ts'

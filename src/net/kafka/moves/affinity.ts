@@ -1,5 +1,5 @@
 /** Watches to which threads one connection's requests go, and decides when the connection should move. */
-import type { ActorId } from '../../../base/domain/ids.ts'
+import type { ActorId } from '../../../base/ids.ts'
 import type { AnyApi } from '../../../protocol/api.ts'
 import { apis } from '../../../protocol/apis.ts'
 import type { RequestTally } from '../../gateway/gateway.ts'

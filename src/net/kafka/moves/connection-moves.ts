@@ -14,8 +14,8 @@
  * Only the source has time limits. After a stall, a timer of the target would fire before the parcel that is waiting in
  * the port is read, and so drop a connection.
  */
-import type { ListenerConfig } from '../../../base/config/listeners.ts'
-import type { ActorId } from '../../../base/domain/ids.ts'
+import type { ListenerConfig } from '../../../config/listeners.ts'
+import type { ActorId } from '../../../base/ids.ts'
 import { type MetricRow, metrics } from '../../../base/metrics/metrics.ts'
 import type { ClientSockets } from '../../client-socket.ts'
 import type { Gateway } from '../../gateway/gateway.ts'

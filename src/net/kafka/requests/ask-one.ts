@@ -1,5 +1,5 @@
 /** The pattern of most handlers off the hot path: one request to one actor, then one response to the client. */
-import type { ActorId } from '../../../base/domain/ids.ts'
+import type { ActorId } from '../../../base/ids.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'

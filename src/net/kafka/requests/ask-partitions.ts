@@ -1,6 +1,6 @@
 /** The pattern of handlers off the hot path that send one request to each partition and combine the replies. */
 import { noActor } from '../../../actors/controller/messages.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
 import type { Reply, Undeliverable } from '../../../runtime/actor.ts'
 import { noPartition, openPartition, seemsEmpty } from '../../gateway/metadata-cache.ts'

@@ -1,5 +1,5 @@
 /** The pattern of handlers that send one request to each of several actors and respond when all have replied. */
-import type { ActorId } from '../../../base/domain/ids.ts'
+import type { ActorId } from '../../../base/ids.ts'
 import type { Reply } from '../../../runtime/actor.ts'
 import type { Exchange } from '../session.ts'
 import type { RequestContext } from '../request-context.ts'

@@ -2,7 +2,7 @@
  * The operations on each type of resource, as bits. Handlers offer all of them, and with security the API's rule
  * removes those that the client may not perform. Some clients hide the operations that they believe are forbidden.
  */
-import { Operation } from '../../../base/domain/acl.ts'
+import { Operation } from '../../../domain/acl.ts'
 
 const { Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs } = Operation
 const bits = (...operations: readonly number[]): number =>

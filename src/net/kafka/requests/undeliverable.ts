@@ -1,5 +1,5 @@
 /** Maps an undeliverable request to an error code, always one on which clients refresh their metadata and retry. */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Undeliverable } from '../../../runtime/actor.ts'
 
 export function undeliverableCode ({ reason }: Undeliverable): ErrorCode {

@@ -1,5 +1,5 @@
 /** Narrows the authorized-operations fields, in which handlers offer all operations, to those that the ACLs allow. */
-import { Operation } from '../../../base/domain/acl.ts'
+import { Operation } from '../../../domain/acl.ts'
 import type { RequestContext } from '../request-context.ts'
 import { operationsNotRequested } from '../requests/authorized-operations.ts'
 import type { Exchange } from '../session.ts'

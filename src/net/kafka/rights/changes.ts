@@ -1,6 +1,6 @@
 /** Records administrative changes in the audit log, each with its outcome. Denied entries never get this far. */
-import { resourceText } from '../../../base/domain/acl.ts'
-import { ErrorCode, errorName } from '../../../base/domain/error-code.ts'
+import { resourceText } from '../../../domain/acl.ts'
+import { ErrorCode, errorName } from '../../../domain/error-code.ts'
 import type { ApiName } from '../../../protocol/apis.ts'
 import type { RequestContext } from '../request-context.ts'
 import { mergedBy } from '../requests/distinct.ts'

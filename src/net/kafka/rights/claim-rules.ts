@@ -1,6 +1,6 @@
 /** Checks the claims among the settings of topics, and records their owners. See net/gateway/claims.ts. */
-import { claimOwnerKey, readTopicSetting } from '../../../base/config/topic-config.ts'
-import { Operation } from '../../../base/domain/acl.ts'
+import { claimOwnerKey, readTopicSetting } from '../../../config/topic-config.ts'
+import { Operation } from '../../../domain/acl.ts'
 import {
   type Claim,
   claimSetting,
@@ -8,7 +8,7 @@ import {
   isDerivedName,
   parseClaim,
   retrySuffix
-} from '../../../base/domain/dead-letters.ts'
+} from '../../../domain/dead-letters.ts'
 import { claimOwnersLevel } from '../../../base/versions.ts'
 import type { ClaimOwner } from '../../gateway/claims.ts'
 import { ownerOf } from '../../gateway/owner-rights.ts'

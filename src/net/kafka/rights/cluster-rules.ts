@@ -1,5 +1,5 @@
 /** The rules for the APIs that describe and change the brokers, the placement of replicas, users, ACLs and quotas. */
-import { clusterResource, Operation } from '../../../base/domain/acl.ts'
+import { clusterResource, Operation } from '../../../domain/acl.ts'
 import { withClusterOperations } from './authorized-operations.ts'
 import { audited, type Change, changeOf } from './changes.ts'
 import { cluster, depending, needs, topic } from './needs.ts'

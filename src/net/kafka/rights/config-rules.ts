@@ -1,7 +1,7 @@
 /** The rules for the APIs that describe and change settings. */
-import { Operation } from '../../../base/domain/acl.ts'
-import { topicSettings } from '../../../base/config/topic-config.ts'
-import { configResource } from '../requests/config-resources.ts'
+import { Operation } from '../../../domain/acl.ts'
+import { topicSettings } from '../../../config/topic-config.ts'
+import { configResource } from '../requests/admin/config-resources.ts'
 import { audited, type Change } from './changes.ts'
 import { mayClaim, withClaimOwner } from './claim-rules.ts'
 import { both, cluster, depending, group, named, type Need, needs, topic } from './needs.ts'

@@ -1,7 +1,7 @@
 /** The rules for the APIs of consumer groups and their offsets. */
-import { Operation } from '../../../base/domain/acl.ts'
+import { Operation } from '../../../domain/acl.ts'
 import type { RequestContext } from '../request-context.ts'
-import { distinctGroups } from '../requests/groups.ts'
+import { distinctGroups } from '../requests/groups/groups.ts'
 import type { Exchange } from '../session.ts'
 import { allowedOperations } from './authorized-operations.ts'
 import { audited, changeOf, nameOrId, routine, topicRows } from './changes.ts'

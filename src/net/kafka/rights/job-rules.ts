@@ -2,7 +2,7 @@
  * The rules for the job APIs, and for the APIs that report on security. Only the leader knows the tube of a job, so it
  * decides about the requests that name an id or a token, and it filters the list of tubes.
  */
-import { Operation, tubeResource } from '../../../base/domain/acl.ts'
+import { Operation, tubeResource } from '../../../domain/acl.ts'
 import { cancellations } from '../../../protocol/jobs.ts'
 import { audited, changeOf } from './changes.ts'
 import { cluster, depending, type Need, named, needs, type Resource, topic, unless } from './needs.ts'

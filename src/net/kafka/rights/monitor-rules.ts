@@ -1,5 +1,5 @@
 /** The rules for the APIs of history and alerts. */
-import { clusterResource, Operation, tubeResource } from '../../../base/domain/acl.ts'
+import { clusterResource, Operation, tubeResource } from '../../../domain/acl.ts'
 import { isSeriesName, scopeOf, type SeriesName, type SeriesScope } from '../../../base/metrics/series.ts'
 import { audited, changeOf } from './changes.ts'
 import { cluster, group, named, type Need, needs, type Resource, shows, topic } from './needs.ts'

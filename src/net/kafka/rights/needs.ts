@@ -6,8 +6,8 @@
  * ```
  * Needs are built once, when the rules are loaded, and checking one that is met allocates nothing.
  */
-import { clusterResource, nameIn, Operation, ResourceType } from '../../../base/domain/acl.ts'
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { clusterResource, nameIn, Operation, ResourceType } from '../../../domain/acl.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import { zeroUuid } from '../../../protocol/schema.ts'
 import type { Rights } from '../../gateway/rights.ts'
 import type { RequestContext } from '../request-context.ts'

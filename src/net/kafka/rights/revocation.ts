@@ -2,7 +2,7 @@
  * Applies a change of the ACLs to what open connections were allowed before it. It ends the fetch sessions and long
  * polls that have lost a right, and leaves the others alone.
  */
-import { Operation, ResourceType } from '../../../base/domain/acl.ts'
+import { Operation, ResourceType } from '../../../domain/acl.ts'
 import type { RequestContext } from '../request-context.ts'
 import type { Exchange, Session } from '../session.ts'
 import { type Denial, type NamedTopic, type Need, needs, rightsOf, topic, transaction } from './needs.ts'

@@ -7,7 +7,7 @@
  * ```
  * `whole` and `each` pass on an allowed request as it is, without allocating.
  */
-import { ErrorCode } from '../../../base/domain/error-code.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
 import type { RequestOf, ResponseOf } from '../../../protocol/api.ts'
 import type { ApiName, Apis } from '../../../protocol/apis.ts'
 import type { RequestContext } from '../request-context.ts'

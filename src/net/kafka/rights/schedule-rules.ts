@@ -2,8 +2,8 @@
  * The rules for schedules. The leader of the job queue filters the list, and decides about a schedule that is named
  * without its tube, about the other tubes of a flow, and about a deletion by a writer, who must be the owner.
  */
-import { Operation, tubeResource } from '../../../base/domain/acl.ts'
-import { ErrorCode, errorName } from '../../../base/domain/error-code.ts'
+import { Operation, tubeResource } from '../../../domain/acl.ts'
+import { ErrorCode, errorName } from '../../../domain/error-code.ts'
 import { changeOf } from './changes.ts'
 import { depending, holds, named, type Need, needs, topic, unless } from './needs.ts'
 import { chain, type Request, type Response, type Rule, type Rules, whole } from './rule.ts'

@@ -6,7 +6,7 @@ import {
   chooseReplacement,
   type Candidate
 } from '../../../../src/actors/controller/active/assignment.ts'
-import type { MemberId, NodeId } from '../../../../src/base/domain/ids.ts'
+import type { MemberId, NodeId } from '../../../../src/base/ids.ts'
 
 // A busy machine is no failure.
 t.setTimeout(600_000)

@@ -16,7 +16,7 @@ import {
   decideDeleteTopics
 } from '../../../../src/actors/controller/active/topic-decisions.ts'
 import { compactionLevel, dedupLevel, securityLevel } from '../../../../src/base/versions.ts'
-import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import { created, founders, member, members, node, registered, registration, topicId } from '../records.ts'
 

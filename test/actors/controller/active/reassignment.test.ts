@@ -2,7 +2,7 @@
 import t from 'tap'
 import { MetadataState, targetOf, type Assignment } from '../../../../src/actors/controller/metadata/state.ts'
 import { arrive, hasArrived, moveBack, moveTo } from '../../../../src/actors/controller/active/reassignment.ts'
-import type { MemberId, PartitionIndex } from '../../../../src/base/domain/ids.ts'
+import type { MemberId, PartitionIndex } from '../../../../src/base/ids.ts'
 import { seededRandom } from '../../../../src/base/prng.ts'
 import { created, founders, members, topicId } from '../records.ts'
 

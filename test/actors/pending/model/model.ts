@@ -7,7 +7,7 @@
  * serialized and numbered. A state of the group is thus a few numbers, and a command's effect on a site is computed
  * only once, however many group states contain that site.
  */
-import type { Term } from '../../../../src/base/domain/ids.ts'
+import type { Term } from '../../../../src/base/ids.ts'
 import { transactionFlag } from '../../../../src/pending/entries.ts'
 import { ControlType } from '../../../../src/record/control-types.ts'
 import { hiddenTypeOf, hiddenValueAt } from '../../../../src/record/hidden-batch.ts'

@@ -3,10 +3,10 @@
  * The model takes Raft's place, and decides the leader, the commits and the leader's log. Reads, timers and the timing
  * wheel produce messages that the model may deliver at any time.
  */
-import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
-import type { ActorId, Offset, Term } from '../../../../src/base/domain/ids.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import type { ActorId, Offset, Term } from '../../../../src/base/ids.ts'
 import type { Message } from '../../../../src/base/effect.ts'
-import { PendingStatus } from '../../../../src/base/domain/pending-status.ts'
+import { PendingStatus } from '../../../../src/domain/pending-status.ts'
 import { PartitionState } from '../../../../src/actors/partition/partition-state.ts'
 import type { HalfPoll, PendingReply, PendingCommand } from '../../../../src/actors/partition/messages.ts'
 import type {

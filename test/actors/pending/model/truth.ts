@@ -2,7 +2,7 @@
  * The reference model of a log: which messages were put, when they are due, and how they ended. It also reports a log
  * whose entries are inconsistent.
  */
-import { PendingStatus } from '../../../../src/base/domain/pending-status.ts'
+import { PendingStatus } from '../../../../src/domain/pending-status.ts'
 import { messageBatch } from '../../../../src/pending/body.ts'
 import { Changed, EntryCursor, joinedFlag, transactionFlag } from '../../../../src/pending/entries.ts'
 import { RowState } from '../../../../src/pending/rows.ts'

@@ -1,8 +1,8 @@
 /** What can happen to a connection while it moves. */
 import { spawn } from 'node:child_process'
 import t, { type Test } from 'tap'
-import { Operation } from '../../../../src/base/domain/acl.ts'
-import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
+import { Operation } from '../../../../src/domain/acl.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { apiIndex, metrics } from '../../../../src/base/metrics/metrics.ts'
 import { nodeSockets } from '../../../../src/net/client-socket.ts'
 import { ffiProblem } from '../../../../src/linux/ffi.ts'

@@ -1,6 +1,6 @@
 /** When a connection moves, and when a thread takes or returns one. */
 import t from 'tap'
-import type { ActorId } from '../../../../src/base/domain/ids.ts'
+import type { ActorId } from '../../../../src/base/ids.ts'
 import { Affinity, itineraryFrom, scattered } from '../../../../src/net/kafka/moves/affinity.ts'
 import { type LoadSample, ThreadLoad } from '../../../../src/net/kafka/moves/thread-load.ts'
 

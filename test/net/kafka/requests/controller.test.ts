@@ -1,8 +1,8 @@
 /** Requests that go to the controller: the forwarded messages, the responses, and the errors when no reply comes. */
 import t, { type Test } from 'tap'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
-import { topicSettings } from '../../../../src/base/config/topic-config.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
+import { topicSettings } from '../../../../src/config/topic-config.ts'
 import { alterConfigs } from '../../../../src/protocol/apis/alter-configs.ts'
 import { alterPartitionReassignments } from '../../../../src/protocol/apis/alter-partition-reassignments.ts'
 import { clusterStatus } from '../../../../src/protocol/apis/cluster-status.ts'

@@ -1,6 +1,6 @@
 /** Fetches that name a rack, and fetches that name their last fetched epoch. */
 import t, { type Test } from 'tap'
-import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { fetch } from '../../../../src/protocol/apis/fetch.ts'
 import type { ResponseToRead } from '../../../../src/protocol/api.ts'
 import { RedirectedFetches } from '../../../../src/net/kafka/redirected-fetches.ts'

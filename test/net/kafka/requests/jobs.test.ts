@@ -1,8 +1,8 @@
 /** The handlers of the job APIs reject some requests before they ask the leader. */
 import t from 'tap'
-import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { jobControlLevel, schedulesLevel } from '../../../../src/base/versions.ts'
-import { handleJobChildren, handleJobWait } from '../../../../src/net/kafka/requests/job-statuses.ts'
+import { handleJobChildren, handleJobWait } from '../../../../src/net/kafka/requests/jobs/job-statuses.ts'
 import {
   handleJobCancel,
   handleJobFind,
@@ -10,8 +10,8 @@ import {
   handleJobLimits,
   handleJobPut,
   handleJobTubes
-} from '../../../../src/net/kafka/requests/jobs.ts'
-import { handleScheduleList, handleScheduleSet } from '../../../../src/net/kafka/requests/schedules.ts'
+} from '../../../../src/net/kafka/requests/jobs/jobs.ts'
+import { handleScheduleList, handleScheduleSet } from '../../../../src/net/kafka/requests/pending/schedules.ts'
 
 type Handler = (exchange: never, request: never, context: never) => boolean
 

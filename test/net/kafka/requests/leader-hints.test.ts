@@ -1,12 +1,12 @@
 /** Hints with the real table of placements, which knows no actor -1. */
 import t from 'tap'
 import { noActor } from '../../../../src/actors/controller/messages.ts'
-import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import type { RequestOptions } from '../../../../src/net/kafka/request-context.ts'
-import { LeaderHints } from '../../../../src/net/kafka/requests/leader-hints.ts'
+import { LeaderHints } from '../../../../src/net/kafka/requests/records/leader-hints.ts'
 import { ThreadAddresses } from '../../../../src/net/kafka/thread-addresses.ts'
 import { MetadataCache } from '../../../../src/net/gateway/metadata-cache.ts'
-import { Placement, threadOf } from '../../../../src/runtime/placement.ts'
+import { Placement, threadOf } from '../../../../src/runtime/actors/placement.ts'
 import { plainListener } from '../../../listeners.ts'
 import { brokerImage, clusterImage, partitionImage } from '../../network-kit.ts'
 

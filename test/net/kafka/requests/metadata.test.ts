@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { RawClient } from '../../../broker/raw-client.ts'
 import type { Message } from '../../../../src/base/effect.ts'
-import { ErrorCode } from '../../../../src/base/domain/error-code.ts'
+import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import { featureRange } from '../../../../src/base/versions.ts'
 import { apiVersions } from '../../../../src/protocol/apis/api-versions.ts'
 import { describeCluster } from '../../../../src/protocol/apis/describe-cluster.ts'

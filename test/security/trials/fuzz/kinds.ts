@@ -4,8 +4,8 @@
  */
 import type { ConnectionOptions } from 'node:tls'
 import { decodeUntrusted } from '../../../../src/base/encoding/msgpack.ts'
-import { errorName } from '../../../../src/base/domain/error-code.ts'
-import type { MemberId } from '../../../../src/base/domain/ids.ts'
+import { errorName } from '../../../../src/domain/error-code.ts'
+import type { MemberId } from '../../../../src/base/ids.ts'
 import { protocolRange } from '../../../../src/base/versions.ts'
 import { FrameKey, headerBytes, helloFrame, packedFrame, Purpose } from '../../../../src/net/peers/frames.ts'
 import { apis } from '../../../../src/protocol/apis.ts'

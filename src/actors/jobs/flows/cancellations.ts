@@ -1,0 +1,61 @@
+/**
+ * Spreads a deletion through its flow, one entry for each job. The cancelled rows stay until their neighbours have
+ * finished, so a new leader finds the same doomed jobs and continues. It also cancels the jobs that debounce replaces.
+ */
+import { RowState } from '../../../pending/rows.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { JobChanges } from '../queue/job-changes.ts'
+import type { JobParts } from '../job-parts.ts'
+
+const cancelsPerTurn = 4096
+
+export interface CancellationsOptions extends JobParts {
+  readonly changes: JobChanges
+}
+
+export class Cancellations {
+  readonly #options: CancellationsOptions
+  /** The ids of the doomed jobs. Each is added again whenever it is placed. */
+  readonly #doomed = new Set<number>()
+
+  constructor (options: CancellationsOptions) {
+    this.#options = options
+  }
+
+  /** Whether {@link processDue} has work to do. */
+  get isDue (): boolean {
+    return this.#doomed.size > 0 || this.#options.debounces().toCancel.size > 0
+  }
+
+  /** Called when an unreserved, unfinished job was placed. A reserved job is left to its worker. */
+  placed (row: number): void {
+    const flows = this.#options.flows()
+    if (flows.has(row) && flows.isDoomed(row)) this.#doomed.add(this.#options.rows().id(row))
+  }
+
+  processDue (out: Outbox): void {
+    if (!this.isDue) return
+    // These cannot wait for a later turn, or a successor could finish first. The puts in flight bound their number.
+    this.#cancel(this.#options.debounces().toCancel, Infinity, out)
+    this.#cancel(this.#doomed, cancelsPerTurn, out)
+  }
+
+  #cancel (ids: Set<number>, limit: number, out: Outbox): void {
+    const { busy, changes, entries, dateMs } = this.#options
+    const rows = this.#options.rows()
+    let left = limit
+    for (const id of ids) {
+      if (left-- === 0) return
+      ids.delete(id)
+      const row = rows.find(id)
+      if (rows.state(row) !== RowState.job && rows.state(row) !== RowState.buried) continue
+      if (busy.has(row)) busy.wait(row, () => ids.add(id))
+      else changes.cancel(row)
+      if (entries.isOverdue) entries.flush(dateMs(), out)
+    }
+  }
+
+  stop (): void {
+    this.#doomed.clear()
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * Derives from the rows how the jobs of flows depend on each other. A row stores only its parent's id and its flow's
+ * policy. Stored counters would be counted twice in a replay, and unblocking a parent in the entry of its last child
+ * would fail when two children finish together.
+ *
+ * | a job is | while |
+ * |---|---|
+ * | blocked | a child is unfinished, or the job is doomed |
+ * | failed  | a descendant is buried, under the policy `fail` |
+ * | doomed  | its parent is cancelled or, under the policy `fail`, a child is; the leader then cancels it too |
+ * | needed  | its parent or a child is unfinished; it then keeps its row when it is done |
+ */
+import { NumberMap } from '../../../base/collections/number-map.ts'
+import { PagedNumbers } from '../../../base/collections/paged-numbers.ts'
+import { type Rows, RowState } from '../../../pending/rows.ts'
+import { StoredOutcome, StoredPolicy } from '../job-rows.ts'
+import { RowTrees } from './row-trees.ts'
+
+/** The effect of a job on its parent. A failing job is unfinished too. Rows outside flows have `none`. */
+const Effect = { none: 0, unfinished: 1, failing: 2, finished: 3, cancelling: 4 } as const
+
+const isUnfinished = (effect: number): boolean => effect === Effect.unfinished || effect === Effect.failing
+
+export class Flows {
+  readonly #rows: Rows
+  readonly #changed: (row: number) => void
+  /** Failing children come first, so that a buried descendant is found without a search. */
+  readonly #trees = new RowTrees()
+  readonly #effects = new PagedNumbers()
+  /** For each parent, the number of its children with that effect. */
+  readonly #unfinished = new PagedNumbers()
+  readonly #failing = new PagedNumbers()
+  readonly #cancelling = new PagedNumbers()
+  /** While the store applies a flow's put: the children of each parent that it has not reached, by the parent's id. */
+  readonly #early = new NumberMap<number[]>()
+
+  /** @param changed  called for a job whose place may have changed because of its parent or a child */
+  constructor (rows: Rows, changed: (row: number) => void) {
+    this.#rows = rows
+    this.#changed = changed
+  }
+
+  /** Whether the row is a job of a flow. */
+  has (row: number): boolean {
+    return this.#effects.get(row) !== Effect.none
+  }
+
+  /** Returns the state of an unfinished job that no worker may get, or undefined if the flow does not hold it back. */
+  heldAs (row: number): 'blocked' | 'failed' | undefined {
+    if (!this.has(row)) return undefined
+    if (this.isDoomed(row)) return 'blocked'
+    if (this.#failing.get(row) > 0) return 'failed'
+    return this.unfinishedChildren(row) > 0 ? 'blocked' : undefined
+  }
+
+  /** Whether an unfinished job must be cancelled. Only cancelling makes a parent done before its children. */
+  isDoomed (row: number): boolean {
+    return this.#cancelling.get(row) > 0 || this.#rows.state(this.#trees.parent(row)) === RowState.done
+  }
+
+  isNeeded (row: number): boolean {
+    const parent = this.#trees.parent(row)
+    return this.unfinishedChildren(row) > 0 || (parent !== -1 && this.#rows.state(parent) !== RowState.done)
+  }
+
+  /** Whether burying the job ends it for good, so that its parent can run. */
+  failsForGood (row: number): boolean {
+    return this.#trees.parent(row) !== -1 && !this.isDoomed(row) &&
+      this.#rows.optional.number(row, 'onChildFailure') === StoredPolicy.run
+  }
+
+  unfinishedChildren (row: number): number {
+    return this.#unfinished.get(row)
+  }
+
+  /** Returns the rows of the job's children, in no particular order. */
+  children (row: number): number[] {
+    return this.#trees.children(row)
+  }
+
+  /** Returns an unfinished job, followed by the unfinished jobs to which its cancellation spreads. */
+  reachOf (row: number): number[] {
+    const spreadsUp = this.#rows.optional.number(row, 'onChildFailure') === StoredPolicy.fail
+    const reach = new Set([row])
+    for (const reached of reach) {
+      const parent = this.#trees.parent(reached)
+      if (spreadsUp && parent !== -1 && isUnfinished(this.#effects.get(parent))) reach.add(parent)
+      for (const child of this.children(reached)) if (isUnfinished(this.#effects.get(child))) reach.add(child)
+    }
+    return [...reach]
+  }
+
+  /** Returns the row of a buried descendant of a failed job. */
+  buriedBelow (row: number): number {
+    let below = row
+    while (this.#failing.get(below) > 0) below = this.#trees.firstChild(below)
+    return below
+  }
+
+  /** Call it for each row that was added or changed, before the row is placed. Rows may come in any order. */
+  update (row: number): void {
+    const { optional } = this.#rows
+    if (!optional.has(row) || optional.number(row, 'onChildFailure') === 0) return
+    const before = this.#effects.get(row)
+    if (before === Effect.none) this.#enter(row)
+    const effect = this.#effectOf(row)
+    if (effect === before) return
+    this.#setEffect(row, effect)
+    if (isUnfinished(before) && !isUnfinished(effect)) this.children(row).forEach(child => this.#changed(child))
+  }
+
+  /** Called when a row was removed. All children that it leaves behind are done. */
+  end (row: number): void {
+    const before = this.#effects.get(row)
+    if (before === Effect.none) return
+    this.#setEffect(row, Effect.none)
+    this.#trees.detach(row)
+    this.#cancelling.set(row, 0)
+    for (const child of this.children(row)) {
+      this.#trees.detach(child)
+      if (isUnfinished(before)) this.#changed(child)
+    }
+  }
+
+  /** Called when the store has moved a row to another number. */
+  move (from: number, to: number): void {
+    if (!this.has(from)) return
+    this.#trees.move(from, to)
+    for (const column of [this.#effects, this.#unfinished, this.#failing, this.#cancelling]) {
+      column.set(to, column.get(from))
+      column.set(from, 0)
+    }
+  }
+
+  #enter (row: number): void {
+    const rows = this.#rows
+    for (const child of this.#early.get(rows.id(row)) ?? []) {
+      this.#trees.attach(child, row)
+      this.#count(row, this.#effects.get(child), 1)
+    }
+    this.#early.delete(rows.id(row))
+    const parentId = rows.optional.number(row, 'parent')
+    if (parentId === 0) return
+    const parent = rows.find(parentId)
+    if (parent !== -1) return this.#trees.attach(row, parent)
+    // A done job may outlive its parent. Any other job lacks one only because that comes later in the same batch.
+    if (rows.state(row) === RowState.done) return
+    const siblings = this.#early.get(parentId)
+    if (siblings === undefined) this.#early.set(parentId, [row])
+    else siblings.push(row)
+  }
+
+  #effectOf (row: number): number {
+    const { optional } = this.#rows
+    const state = this.#rows.state(row)
+    const spreads = optional.number(row, 'onChildFailure') === StoredPolicy.fail
+    if (state === RowState.done) {
+      return spreads && optional.number(row, 'outcome') === StoredOutcome.cancelled
+        ? Effect.cancelling
+        : Effect.finished
+    }
+    return spreads && (state === RowState.buried || this.#failing.get(row) > 0) ? Effect.failing : Effect.unfinished
+  }
+
+  /** Passes a change up the tree as far as it makes a difference, which the depth of a flow limits. */
+  #setEffect (row: number, effect: number): void {
+    const before = this.#effects.get(row)
+    const parent = this.#trees.parent(row)
+    this.#effects.set(row, effect)
+    if (parent === -1) return
+    if (before === Effect.failing || effect === Effect.failing) {
+      this.#trees.detach(row)
+      this.#trees.attach(row, parent, effect === Effect.failing)
+    }
+    const summary = this.#summaryOf(parent)
+    this.#count(parent, before, -1)
+    this.#count(parent, effect, 1)
+    if (this.#summaryOf(parent) === summary) return
+    this.update(parent)
+    this.#changed(parent)
+  }
+
+  #count (parent: number, effect: number, change: number): void {
+    if (isUnfinished(effect)) add(this.#unfinished, parent, change)
+    if (effect === Effect.failing) add(this.#failing, parent, change)
+    else if (effect === Effect.cancelling) add(this.#cancelling, parent, change)
+  }
+
+  /** Returns one bit for each count that is above 0. */
+  #summaryOf (row: number): number {
+    return Math.sign(this.#unfinished.get(row)) + 2 * Math.sign(this.#failing.get(row)) +
+      4 * Math.sign(this.#cancelling.get(row))
+  }
+}
+
+const add = (counts: PagedNumbers, row: number, change: number): void => counts.set(row, counts.get(row) + change)

@@ -1,0 +1,35 @@
+/**
+ * Reports results that cannot be read, so that the replicas search for an intact copy (see replica/unreadable-data.ts).
+ * A message is gone once a leader has used it, but a result stays, so its search must sometimes be repeated:
+ *
+ * - No copy is intact. Leadership returns at once from each replica, and the search ends.
+ * - Another leader stays for a while before leadership returns. It may have served the result, so a new search begins.
+ * - Leadership returns at once from an intact replica, for another reason. The next periodic search finds it again.
+ */
+import type { Offset } from '../../../base/ids.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { JobParts } from '../job-parts.ts'
+
+const settledMs = 15_000
+const searchEveryMs = 600_000
+
+export class UnreadableResults {
+  readonly #parts: JobParts
+  #searchedMs = -Infinity
+  #failedMs = -Infinity
+  #failedTerm = 0
+
+  constructor (parts: JobParts) {
+    this.#parts = parts
+  }
+
+  report (id: number, segment: number, out: Outbox): void {
+    const { replica, now } = this.#parts
+    const nowMs = now()
+    const wasAway = replica.term !== this.#failedTerm && nowMs - this.#failedMs > settledMs
+    if (wasAway || nowMs - this.#searchedMs > searchEveryMs) this.#searchedMs = nowMs
+    this.#failedMs = nowMs
+    this.#failedTerm = replica.term
+    replica.cannotRead(segment as Offset, out, `result ${id} ${this.#searchedMs}`)
+  }
+}

@@ -1,0 +1,247 @@
+/**
+ * Tells waiting clients when their jobs have settled; see {@link WaitJobs}. A job's row is read when it joins a wait,
+ * because waiting for an event alone would hang if the job had finished first. Waits are kept only in memory, so
+ * clients begin them again at a new leader.
+ */
+import { NumberMap } from '../../../base/collections/number-map.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Message } from '../../../base/effect.ts'
+import type { Outbox, TimerId } from '../../../runtime/actor.ts'
+import { isOwnerOf } from '../job-access.ts'
+import type { JobParts } from '../job-parts.ts'
+import {
+  type EndWait,
+  type FromClient,
+  idleWaitMsMax,
+  type JobOutcome,
+  type JobStatus,
+  reject,
+  type WaitJobs
+} from '../messages.ts'
+import { type Statuses, StatusPage, unknownJob } from './statuses.ts'
+
+const waitMsMax = 60_000
+
+interface Wait extends FromClient {
+  readonly token: number
+  /** The request that has no response yet. */
+  request: WaitJobs | undefined
+  readonly ids: Set<number>
+  /** The jobs to report. One that has a row is described when the response is built; the others have their status. */
+  readonly settled: Map<number, JobStatus | undefined>
+  timer: TimerId | undefined
+  /** Identifies the current timer, because a cancelled one may still be delivered. */
+  alarm: number
+}
+
+/** Ends the waiting time of a request, or a wait that has had no request for too long. */
+export interface WaitOver extends Message {
+  readonly kind: 'wait-over'
+  readonly token: number
+  readonly alarm: number
+}
+
+export interface WaitersOptions extends JobParts {
+  readonly statuses: Statuses
+}
+
+export class Waiters {
+  readonly #options: WaitersOptions
+  readonly #byToken = new NumberMap<Wait>()
+  readonly #byJob = new NumberMap<Wait[]>()
+  /** The waits that have a request and jobs to report. */
+  readonly #fresh = new Set<Wait>()
+  #idCount = 0
+  #lastAlarm = 0
+
+  constructor (options: WaitersOptions) {
+    this.#options = options
+  }
+
+  /** The number of awaited jobs, counted once for each wait. */
+  get idCount (): number {
+    return this.#idCount
+  }
+  /** Whether {@link advance} has work to do at the end of the turn. */
+  get isDue (): boolean {
+    return this.#fresh.size > 0
+  }
+
+  take (request: WaitJobs, out: Outbox): void {
+    const { token, isNew } = request
+    const known = this.#byToken.get(token)
+    if (known === undefined ? !isNew : !isOwnerOf(known, request)) {
+      return reject(request, ErrorCode.FETCH_SESSION_ID_NOT_FOUND, out)
+    }
+    if (known === undefined && this.#byToken.size >= this.#options.jobLimits.waitsMax) {
+      return reject(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
+    }
+    if (isNew && known !== undefined) this.#end(known, out)
+    const wait = this.#byToken.get(token) ?? this.#begin(request)
+    this.#respond(wait, out)
+    for (const id of request.remove) this.#leave(wait, id)
+    if (this.#idCount + request.add.length > this.#options.jobLimits.awaitedJobsMax) {
+      this.#forget(wait, out)
+      return reject(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
+    }
+    wait.request = request
+    this.#join(wait, request, out)
+    this.#setTimer(wait, Math.min(request.waitMs, waitMsMax), out)
+    if (wait.settled.size === 0) return
+    this.#fresh.add(wait)
+    out.turnEnd()
+  }
+
+  /** Ends a wait, unless it belongs to another principal. */
+  endForClient (message: EndWait, out: Outbox): void {
+    const wait = this.#byToken.get(message.token)
+    if (wait !== undefined && isOwnerOf(wait, message)) this.#end(wait, out)
+  }
+
+  timeOver ({ token, alarm }: WaitOver, out: Outbox): void {
+    const wait = this.#byToken.get(token)
+    if (wait?.alarm !== alarm) return
+    if (wait.request === undefined) return this.#forget(wait, out)
+    // The jobs may have settled under a newer leader.
+    this.#options.confirm(out, () => {
+      if (wait.alarm === alarm) this.#respond(wait, out)
+    })
+  }
+
+  /** Called when a job was placed, or the state that it has from its flow may have changed. */
+  placed (row: number): void {
+    if (this.#idCount === 0) return
+    const id = this.#options.rows().id(row)
+    const waits = this.#byJob.get(id)
+    if (waits !== undefined && this.#isSettled(row)) { for (const wait of waits) this.#settle(wait, id, undefined) }
+  }
+
+  /** Called when a job's row is gone. */
+  removed (id: number, tube: string, outcome: JobOutcome, resultDropped = false): void {
+    if (this.#idCount === 0) return
+    const status: JobStatus = { id, state: 'done', tube, outcome, isGone: true, ...resultDropped && { resultDropped } }
+    for (const wait of this.#byJob.get(id) ?? []) this.#settle(wait, id, status)
+  }
+
+  /** Sends one response to each wait whose jobs have settled in this turn. */
+  advance (out: Outbox): void {
+    if (this.isDue) { for (const wait of this.#fresh) this.#respond(wait, out) }
+  }
+
+  /** Rejects all waiting requests after the loss of leadership. */
+  stop (out: Outbox): void {
+    for (const { request, timer } of this.#byToken.values()) {
+      if (request !== undefined) reject(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+      if (timer !== undefined) out.cancel(timer)
+    }
+    this.#byToken.clear()
+    this.#byJob.clear()
+    this.#fresh.clear()
+    this.#idCount = 0
+  }
+
+  #begin ({ token, caller }: WaitJobs): Wait {
+    const wait: Wait = {
+      token,
+      caller,
+      request: undefined,
+      ids: new Set(),
+      settled: new Map(),
+      timer: undefined,
+      alarm: 0
+    }
+    this.#byToken.set(token, wait)
+    return wait
+  }
+
+  #join (wait: Wait, request: WaitJobs, out: Outbox): void {
+    const { statuses, confirm } = this.#options
+    const unconfirmed: number[] = []
+    for (const id of request.add) {
+      if (wait.ids.has(id)) continue
+      wait.ids.add(id)
+      this.#idCount++
+      const waits = this.#byJob.get(id)
+      if (waits === undefined) this.#byJob.set(id, [wait])
+      else waits.push(wait)
+      const row = statuses.find(request, id)
+      if (row !== -1 && statuses.stateOf(row) === 'done') this.#settle(wait, id, undefined)
+      else if (row === -1 || this.#isSettled(row)) unconfirmed.push(id)
+    }
+    if (unconfirmed.length === 0) return
+    // A done job stays done. An unknown or buried one may have been put or kicked under a newer leader.
+    confirm(out, () => {
+      for (const id of unconfirmed) {
+        if (!wait.ids.has(id) || wait.settled.has(id)) continue
+        const row = statuses.find(request, id)
+        if (row === -1) this.#settle(wait, id, unknownJob(id))
+        else if (this.#isSettled(row)) this.#settle(wait, id, undefined)
+      }
+    })
+  }
+
+  #isSettled (row: number): boolean {
+    const state = this.#options.statuses.stateOf(row)
+    return state === 'done' || state === 'buried' || state === 'failed'
+  }
+
+  #settle (wait: Wait, id: number, status: JobStatus | undefined): void {
+    wait.settled.set(id, status)
+    if (wait.request !== undefined) this.#fresh.add(wait)
+  }
+
+  /** Responds to the wait's request, if it has one. The reported jobs leave the wait. */
+  #respond (wait: Wait, out: Outbox): void {
+    const { statuses, responses } = this.#options
+    const { request, settled } = wait
+    if (request === undefined) return
+    const rows = this.#options.rows()
+    const page = new StatusPage()
+    for (const [id, status] of settled) {
+      if (page.isFull) break
+      const row = status === undefined ? rows.find(id) : -1
+      // The job may have been kicked since, and then stays in the wait.
+      if (row !== -1 && !this.#isSettled(row)) {
+        settled.delete(id)
+        continue
+      }
+      const tube = row === -1 ? status?.tube ?? '' : rows.jobs!.tube(row)
+      if (tube === '' || !statuses.mayRead(request, tube)) page.add(unknownJob(id))
+      else if (status !== undefined) page.add(status)
+      else statuses.describe(request, row, page)
+      this.#leave(wait, id)
+    }
+    wait.request = undefined
+    this.#fresh.delete(wait)
+    this.#setTimer(wait, idleWaitMsMax, out)
+    responses.open.add(request)
+    statuses.send(request, page, settled.size > 0, out)
+  }
+
+  #setTimer (wait: Wait, delayMs: number, out: Outbox): void {
+    if (wait.timer !== undefined) out.cancel(wait.timer)
+    const alarm = wait.alarm = ++this.#lastAlarm
+    wait.timer = out.timer<WaitOver>(Math.max(0, delayMs), { kind: 'wait-over', token: wait.token, alarm })
+  }
+
+  #leave (wait: Wait, id: number): void {
+    if (!wait.ids.delete(id)) return
+    wait.settled.delete(id)
+    this.#idCount--
+    const waits = this.#byJob.get(id)!
+    if (waits.length === 1) this.#byJob.delete(id)
+    else waits.splice(waits.indexOf(wait), 1)
+  }
+
+  #end (wait: Wait, out: Outbox): void {
+    this.#respond(wait, out)
+    this.#forget(wait, out)
+  }
+
+  /** Removes a wait that has no request. */
+  #forget (wait: Wait, out: Outbox): void {
+    for (const id of wait.ids) this.#leave(wait, id)
+    if (wait.timer !== undefined) out.cancel(wait.timer)
+    this.#byToken.delete(wait.token)
+  }
+}

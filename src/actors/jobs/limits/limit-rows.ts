@@ -1,0 +1,169 @@
+/**
+ * Stores the limits of tubes, and gives each tube its {@link Limiter}. The limits of a tube are one row, so they are
+ * replicated like a job, and the tube exists as long as that row does. Limits apply from their commit on.
+ */
+import { ErrorCode } from '../../../domain/error-code.ts'
+import { jobBounds } from '../../../domain/job-bounds.ts'
+import { jobControlLevel, schedulesLevelProblem } from '../../../base/versions.ts'
+import type { OptionalColumns } from '../../../pending/optional-columns.ts'
+import { RowState } from '../../../pending/rows.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { Claim, Claims } from '../queue/claims.ts'
+import type { JobParts } from '../job-parts.ts'
+import { isSlow, Limiter, noUsage } from './limiter.ts'
+import type { SetLimits, TubeLimits } from '../messages.ts'
+import type { NewJobs } from '../queue/new-jobs.ts'
+import type { Receipts } from '../queue/receipts.ts'
+import type { Tube, Tubes } from '../queue/tubes.ts'
+
+/** The ids of these rows are above those of all jobs and pauses. */
+const firstId = 2 ** 52 + 2 ** 50
+const names = ['concurrency', 'keyConcurrency', 'rate', 'perMs', 'burst', 'attemptsMax'] as const
+const noLimits: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
+
+export interface LimitRowsOptions extends JobParts {
+  readonly tubes: () => Tubes<Claim>
+  readonly claims: Claims
+  readonly newJobs: NewJobs
+  readonly receipts: Receipts
+}
+
+export class LimitRows {
+  readonly #options: LimitRowsOptions
+  /** The tubes with limits, by the id of their row. Row numbers may change. */
+  readonly #limited = new Map<number, Tube<Claim>>()
+  /** For each tube whose first row is not committed yet, the requests that wait for it. */
+  readonly #waiting = new Map<string, SetLimits[]>()
+  #nextId = firstId
+
+  constructor (options: LimitRowsOptions) {
+    this.#options = options
+  }
+
+  handle (request: SetLimits, out: Outbox): void {
+    const { replica, busy, tubes, rows, entries, receipts, responses, featureLevel } = this.#options
+    const { tube: name, limits } = request
+    const levelProblem = schedulesLevelProblem('limits', featureLevel())
+    if (levelProblem !== undefined) return responses.reject(request, ErrorCode.UNSUPPORTED_VERSION, out, levelProblem)
+    const problem = limitsProblem(limits)
+    if (problem !== undefined) return responses.reject(request, ErrorCode.INVALID_REQUEST, out, problem)
+    const waiting = this.#waiting.get(name)
+    if (waiting !== undefined) {
+      waiting.push(request)
+      return
+    }
+    const limiter = tubes().find(name)?.limiter
+    const row = limiter === undefined ? -1 : rows().find(limiter.id)
+    if (busy.has(row)) return busy.wait(row, () => this.handle(request, out))
+    const done = (): void => responses.done(request, true, out)
+    // Nothing is written, so confirm leadership: a newer leader may have changed the limits.
+    if (isSame(limits, limiter?.limits ?? noLimits)) return responses.confirm(out, done)
+    if (!replica.canAppend) return responses.fail(request, out)
+    if (row === -1) this.#create(request, out)
+    else if (isSame(limits, noLimits)) receipts.cover(request, () => entries.end(row, 0, done))
+    else receipts.cover(request, () => entries.change(row, { optional: this.#columnsOf(limits, limiter) }, done))
+    out.turnEnd()
+  }
+
+  /**
+   * Writes the usage of a slow rate. Call it before writing a reservation, so that no leader finds that without it.
+   * @returns -1, or the busy row for which the reservation must wait
+   */
+  recordUsage (limiter: Limiter): number {
+    const { rows, busy, entries, dateMs, featureLevel } = this.#options
+    if (!limiter.isCharged || !isSlow(limiter.limits) || featureLevel() < jobControlLevel) return -1
+    const row = rows().find(limiter.id)
+    if (busy.has(row)) return row
+    limiter.isCharged = false
+    entries.change(row, { optional: { usage: limiter.usage(dateMs()) } }, () => {})
+    return -1
+  }
+
+  /** Responds to a request whose new row the store has applied, and handles the requests that waited for it. */
+  stored (request: SetLimits, out: Outbox): void {
+    const waiting = this.#waiting.get(request.tube)!
+    this.#waiting.delete(request.tube)
+    this.#options.responses.done(request, true, out)
+    for (const next of waiting) this.handle(next, out)
+  }
+
+  /**
+   * Applies the limits in a row that was added or changed.
+   * @param isInherited  whether a new leader has found the row
+   */
+  place (row: number, isInherited: boolean, out: Outbox): void {
+    const { tubes, claims, now, dateMs } = this.#options
+    const rows = this.#options.rows()
+    const id = rows.id(row)
+    const limits = {
+      ...limitsOf(column => rows.optional.number(row, column)),
+      ...rows.optional.number(row, 'isStrict') === 1 && { isStrict: true }
+    }
+    const tube = tubes().get(rows.jobs!.tube(row))
+    this.#nextId = Math.max(this.#nextId, id + 1)
+    this.#limited.set(id, tube)
+    const limiter = tube.limiter ?? new Limiter(limits, { id, now, freed: () => claims.slotFreed(tube) })
+    limiter.change(limits)
+    const usage = rows.optional.text(row, 'usage')
+    if (isInherited && usage !== '') limiter.restore(usage, dateMs())
+    else if (isInherited) limiter.drain()
+    tube.limit(limiter)
+    claims.limitsChanged(tube, out)
+  }
+
+  /** Lifts a tube's limits if the removed row with this id held them. */
+  ended (id: number, out: Outbox): void {
+    const tube = this.#limited.get(id)
+    if (tube === undefined) return
+    this.#limited.delete(id)
+    tube.limit(undefined)
+    this.#options.claims.limitsChanged(tube, out)
+    this.#options.tubes().drop(tube)
+  }
+
+  stop (): void {
+    this.#limited.clear()
+    this.#waiting.clear()
+  }
+
+  #columnsOf (limits: TubeLimits, limiter: Limiter | undefined): OptionalColumns {
+    const { dateMs, featureLevel } = this.#options
+    const numbers = limitsOf(column => limits[column])
+    if (featureLevel() < jobControlLevel) return numbers
+    const usage = isSlow(limits) ? limiter?.usage(dateMs()) ?? noUsage : ''
+    return { ...numbers, isStrict: isStrict(limits) ? 1 : 0, usage }
+  }
+
+  #create (request: SetLimits, out: Outbox): void {
+    const { newJobs, responses, dateMs, jobLimits: { limitedTubesMax } } = this.#options
+    if (this.#limited.size + this.#waiting.size >= limitedTubesMax) {
+      const text = `at most ${limitedTubesMax} tubes may have limits: remove those of tubes that are no longer used`
+      return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, text)
+    }
+    const optional = this.#columnsOf(request.limits, undefined)
+    newJobs.putSetting(this.#nextId++, request, { state: RowState.limits, due: 0, optional }, dateMs())
+    this.#waiting.set(request.tube, [])
+  }
+}
+
+const isStrict = (limits: TubeLimits): boolean => limits.isStrict === true && limits.rate > 0
+const isSame = (a: TubeLimits, b: TubeLimits): boolean =>
+  names.every(name => a[name] === b[name]) && isStrict(a) === isStrict(b)
+
+function limitsOf (valueOf: (name: typeof names[number]) => number): Omit<TubeLimits, 'isStrict'> {
+  const limits = { ...noLimits }
+  for (const name of names) limits[name] = valueOf(name)
+  return limits
+}
+
+function limitsProblem (limits: TubeLimits): string | undefined {
+  for (const name of names) {
+    const value = limits[name]
+    const max = name === 'perMs' ? jobBounds.ratePeriodMsMax : jobBounds[name === 'attemptsMax' ? name : 'limitMax']
+    if (!Number.isInteger(value) || value < 0 || value > max) {
+      return `${name} must be a whole number up to ${max}, not ${value}`
+    }
+  }
+  if ((limits.rate === 0) !== (limits.perMs === 0)) return 'a rate needs both a number of jobs and a period'
+  return limits.rate === 0 && limits.burst > 0 ? 'a burst needs a rate' : undefined
+}

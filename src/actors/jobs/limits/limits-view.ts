@@ -1,0 +1,18 @@
+/** Shows an operator a tube's limits and keys, and why its ready jobs are not handed out. */
+import type { TubeCounts } from '../messages.ts'
+import type { Tube } from '../queue/tubes.ts'
+
+const busiestKeysMax = 10
+
+type LimitsView = Pick<TubeCounts, 'limits' | 'heldBy' | 'keys' | 'keysAtLimit' | 'busiestKeys'>
+
+/** @param namesKeys  whether to list the keys with the most ready jobs, for which all keys are read */
+export function limitsView<Waiter> (tube: Tube<Waiter>, namesKeys: boolean): LimitsView {
+  const { limiter, keys, heldBy } = tube
+  return {
+    ...limiter !== undefined && { limits: limiter.limits },
+    ...heldBy !== undefined && { heldBy },
+    ...keys !== undefined && { keys: keys.keyCount, keysAtLimit: keys.fullCount },
+    ...keys !== undefined && namesKeys && { busiestKeys: keys.busiest(busiestKeysMax) }
+  }
+}

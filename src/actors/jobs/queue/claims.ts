@@ -1,0 +1,521 @@
+/**
+ * Hands out jobs to claims. Across all tubes of a claim, the lowest priority value goes first, then the lowest id.
+ * Jobs that a limit holds back count as not ready.
+ *
+ * ```
+ *  claim -> picked: busy -> body loaded -> reservation appended -> committed in this term -> response
+ *    |                          +-- unreadable: freed, and retried a moment later
+ *    +--> no job is ready: waits in its tubes until a job is ready, it times out, or it is ended
+ * ```
+ */
+import { Operation } from '../../../domain/acl.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Message } from '../../../base/effect.ts'
+import { NumberMap } from '../../../base/collections/number-map.ts'
+import { RowState } from '../../../pending/rows.ts'
+import type { PendingStore } from '../../../pending/store.ts'
+import type { Outbox, TimerId } from '../../../runtime/actor.ts'
+import { reportUnread } from '../../pending/row-bodies.ts'
+import { type InheritedReservations, unusedTtr } from './inherited-reservations.ts'
+import { isOwnerOf } from '../job-access.ts'
+import { jobBytes } from './job-bodies.ts'
+import { allTubesMax } from '../job-limits.ts'
+import type { JobParts } from '../job-parts.ts'
+import { keepsResult } from '../job-rows.ts'
+import type { Limiter } from '../limits/limiter.ts'
+import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../messages.ts'
+import type { Tube, Tubes } from './tubes.ts'
+import { OpenRequests } from '../open-requests.ts'
+
+/** The maximum total size of the job bodies in one response. A job with a larger body is returned alone. */
+const claimBytesMax = 1 << 20
+export const claimJobsMax = 1000
+/** The longest wait. The worker must then claim again, so that jobs do not go to workers that are gone. */
+const waitMsMax = 60_000
+/**
+ * The longest wait of a claim that names a tube without the right to read it. The client's broker has allowed the tube,
+ * so one of the two brokers has not applied the latest ACLs yet.
+ */
+const deniedWaitMsMax = 1000
+const unreadMs = 1000
+/** How often a claim that does not wait looks again while other claims take every job that becomes ready. */
+const looksMax = 2
+
+interface Claim {
+  request: ClaimJobs | ClaimJob
+  tubes: ReadonlyArray<Tube<Claim>>
+  readonly limit: number
+  readonly jobs: ClaimedJob[]
+  bytes: number
+  /** The monotonic time at which its jobs were picked. */
+  pickedAt: number
+  /** The number of commits that the claim awaits: those of its reservations, or one before it looks again. */
+  open: number
+  /** Whether the claim has stopped waiting for more jobs. */
+  isEnded: boolean
+  /** Whether the worker is gone, so that any jobs reserved for this claim are released again. */
+  isAbandoned: boolean
+  /**
+   * The row of the next job in order, if the claim waits until that job's body has been copied out of an old segment.
+   */
+  awaitedRow?: number
+  timer: TimerId | undefined
+}
+export type { Claim }
+
+export interface ClaimOver extends Message {
+  readonly kind: 'claim-over'
+  readonly token: number
+}
+/** Returns a job to its tube after its body could not be read. */
+export interface JobAgain extends Message {
+  readonly kind: 'job-again'
+  readonly row: number
+  readonly id: number
+}
+
+/** The rate of a tube allows its next job. */
+export interface RateDue extends Message {
+  readonly kind: 'rate-due'
+  readonly tube: string
+}
+
+export interface ClaimsOptions extends JobParts {
+  readonly tubes: () => Tubes<Claim>
+  readonly inherited: InheritedReservations
+  /** Writes how much of a rate is used. Returns -1, or a busy row that prevents it. */
+  readonly recordUsage: (limiter: Limiter) => number
+}
+
+export class Claims {
+  readonly #options: ClaimsOptions
+  readonly #byToken = new NumberMap<Claim>()
+  /** The tubes that may have gained a job to hand out since the last {@link advance}. */
+  #fresh = new Set<Tube<Claim>>()
+  /** The requests that have no response yet. */
+  readonly #open = new OpenRequests<ClaimJobs | ClaimJob>()
+  #picked: Array<{ readonly claim: Claim, readonly row: number }> = []
+  /** A {@link RateDue} timer for each tube whose rate makes claims wait. */
+  readonly #rateTimers = new Map<string, TimerId>()
+
+  constructor (options: ClaimsOptions) {
+    this.#options = options
+  }
+
+  get count (): number {
+    return this.#byToken.size
+  }
+  /** Whether {@link advance} has work to do at the end of the turn. */
+  get isDue (): boolean {
+    return this.#fresh.size > 0 || this.#picked.length > 0
+  }
+
+  /** Whether the claim with this token still waits for jobs, or for their commit. */
+  has (token: number): boolean {
+    return this.#byToken.get(token) !== undefined
+  }
+
+  take (request: ClaimJobs, out: Outbox): void {
+    this.#open.add(request)
+    const { token, waitMs } = request
+    if (this.#isRepeated(request, out)) return
+    const names = this.#readableTubes(request)
+    // A leader that cannot append cannot reserve jobs, and an empty response might be wrong.
+    if (waitMs <= 0 && !this.#options.replica.canAppend) {
+      return this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+    }
+    if (this.#isFull(names)) return this.#respond(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
+    const tubes = names.map(name => this.#options.tubes().get(name))
+    const claim: Claim = {
+      request,
+      tubes,
+      limit: Math.min(Math.max(1, request.limit), claimJobsMax),
+      jobs: [],
+      bytes: 0,
+      pickedAt: 0,
+      open: 0,
+      isEnded: waitMs <= 0,
+      isAbandoned: false,
+      timer: undefined
+    }
+    this.#byToken.set(token, claim)
+    if (this.#fill(claim, out)) return
+    if (claim.isEnded) return this.#lookAgain(claim, names, looksMax, out)
+    for (const tube of tubes) tube.waiting.add(claim)
+    const longestMs = names.length < request.tubes.length ? deniedWaitMsMax : waitMsMax
+    claim.timer = out.timer<ClaimOver>(Math.min(waitMs, longestMs), { kind: 'claim-over', token })
+  }
+
+  /**
+   * Reserves one specific job, regardless of its place in the order, unless it is blocked or a limit holds it back.
+   * @param row  the row of an unreserved job, or -1 if there is no such job
+   */
+  takeOne (request: ClaimJob, row: number, out: Outbox): void {
+    this.#open.add(request)
+    if (this.#isRepeated(request, out)) return
+    if (this.#isFull([])) return this.#respond(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
+    const claim: Claim = {
+      request,
+      tubes: [],
+      limit: 1,
+      jobs: [],
+      bytes: 0,
+      pickedAt: 0,
+      open: 0,
+      isEnded: true,
+      isAbandoned: false,
+      timer: undefined
+    }
+    this.#byToken.set(request.token, claim)
+    if (row === -1 || !this.#options.tubes().canTake(row)) this.#settle(claim, out)
+    else this.#give(claim, row, out)
+  }
+
+  /** Ends a claim's wait. Jobs that were already picked for it are still returned. */
+  end (token: number, out: Outbox): void {
+    const claim = this.#byToken.get(token)
+    if (claim === undefined) return
+    claim.isEnded = true
+    if (claim.open === 0) this.#settle(claim, out)
+  }
+
+  /**
+   * Like {@link end}, but picked jobs return to their tubes without using up an attempt, as no worker has seen them.
+   */
+  abandon (token: number, out: Outbox): void {
+    const claim = this.#byToken.get(token)
+    if (claim === undefined) return
+    claim.isAbandoned = true
+    this.end(token, out)
+  }
+
+  /** Ends or abandons a claim, unless it belongs to another principal. */
+  endForClient (message: EndClaim, out: Outbox): void {
+    const claim = this.#byToken.get(message.token)
+    if (claim === undefined || !isOwnerOf(claim.request, message)) return
+    if (message.isAbandoned === true) this.abandon(message.token, out)
+    else this.end(message.token, out)
+  }
+
+  /** Called when a job of the tube has become ready, or the tube's pause has ended. */
+  markReady (tube: Tube<Claim>, out: Outbox): void {
+    if (tube.waiting.size === 0) return
+    this.#fresh.add(tube)
+    out.turnEnd()
+  }
+
+  /** Called when a job of a tube with limits has stopped running. The caller of the store checks {@link isDue}. */
+  slotFreed (tube: Tube<Claim>): void {
+    if (tube.waiting.size > 0) this.#fresh.add(tube)
+  }
+
+  /** Called when the tube's limits were set or lifted. Its next token may now come at another time. */
+  limitsChanged (tube: Tube<Claim>, out: Outbox): void {
+    const timer = this.#rateTimers.get(tube.name)
+    if (timer !== undefined) out.cancel(timer)
+    this.rateDue(tube.name, out)
+  }
+
+  rateDue (name: string, out: Outbox): void {
+    this.#rateTimers.delete(name)
+    const tube = this.#options.tubes().find(name)
+    if (tube !== undefined) this.markReady(tube, out)
+  }
+
+  /** Hands out the newly ready jobs, and starts reading the bodies of the picked jobs. Called at the end of a turn. */
+  advance (out: Outbox): void {
+    const { store, bodies } = this.#options
+    const fresh = this.#fresh
+    this.#fresh = new Set()
+    for (const tube of fresh) for (const claim of tube.waiting) if (!this.#fill(claim, out)) break
+    if (this.#picked.length === 0) return
+    const picked = this.#picked
+    this.#picked = []
+    bodies.read(picked.map(({ row }) => row), store(), out, read => {
+      for (const [i, { claim, row }] of picked.entries()) this.#bodyRead(claim, row, jobBytes(read[i]), out)
+      out.turnEnd()
+    })
+  }
+
+  /** Rejects all claims after the loss of leadership. */
+  stop (out: Outbox): void {
+    const claims = this.#byToken.values()
+    this.#byToken.clear()
+    this.#fresh.clear()
+    this.#picked = []
+    for (const { timer } of claims) if (timer !== undefined) out.cancel(timer)
+    for (const timer of this.#rateTimers.values()) out.cancel(timer)
+    this.#rateTimers.clear()
+    for (const request of this.#open.takeAll()) respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+  }
+
+  #readableTubes (request: ClaimJobs): readonly string[] {
+    if (request.caller === undefined) return request.tubes
+    return request.tubes.filter(tube => this.#options.access.shows(request, Operation.Read, tube))
+  }
+
+  #mayRead (request: ClaimJobs | ClaimJob, jobs: ReadonlyArray<Pick<ClaimedJob, 'tube'>>): boolean {
+    return request.caller === undefined ||
+      jobs.every(({ tube }) => this.#options.access.allows(request, 'jobReserve', Operation.Read, tube))
+  }
+
+  #isFull (names: readonly string[]): boolean {
+    const { reservations, jobLimits } = this.#options
+    if (this.#open.size > jobLimits.claimsMax || reservations.count >= jobLimits.reservationsMax) return true
+    // A claim creates the tubes that it names.
+    const tubes = this.#options.tubes()
+    return tubes.count + names.length > allTubesMax(jobLimits) && names.some(name => tubes.find(name) === undefined)
+  }
+
+  /**
+   * Handles a retry. A worker that missed the response retries with the same token, and gets the same jobs with their
+   * full TTR. A request that has no right to them gets none, and changes nothing. Returns false if the token is new.
+   */
+  #isRepeated (request: ClaimJobs | ClaimJob, out: Outbox): boolean {
+    const open = this.#byToken.get(request.token)
+    if (open !== undefined && !isOwnerOf(open.request, request)) {
+      this.#respond(request, ErrorCode.NONE, [], out)
+      return true
+    }
+    if (open !== undefined) {
+      this.#open.delete(open.request)
+      open.request = request
+      open.isAbandoned = false
+      return true
+    }
+    const { reservations, bodies, busy, store, deadlineOf, confirm } = this.#options
+    const again = reservations.with(request.token)
+    if (again.length === 0) return false
+    // A job may have an entry in flight, for example because its TTR has expired.
+    const inFlight = again.find(({ row }) => busy.has(row))
+    const retake = (): void => request.kind === 'claim-jobs' ? this.take(request, out) : this.takeOne(request, -1, out)
+    if (inFlight !== undefined) {
+      busy.wait(inFlight.row, retake)
+      return true
+    }
+    const rows = again.map(({ row }) => row)
+    const { rows: table } = store()
+    const jobs = rows.map(row => describe(row, store()))
+    if (!this.#mayRead(request, jobs)) {
+      this.#respond(request, ErrorCode.NONE, [], out)
+      return true
+    }
+    reservations.restart(request.token, deadlineOf)
+    const [unrenewed] = again.filter(reservation => !this.#options.inherited.renew(reservation, out))
+    if (unrenewed !== undefined) {
+      if (busy.has(unrenewed.row)) busy.wait(unrenewed.row, retake)
+      else this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+      return true
+    }
+    bodies.read(rows, store(), out, read => {
+      // Another replica may be the leader by now, and may have given the jobs to another worker.
+      confirm(out, () => {
+        // The reservations may have expired meanwhile.
+        if (
+          !rows.every((row, i) =>
+            !busy.has(row) && table.id(row) === jobs[i]!.id && reservations.of(row)?.token === request.token
+          )
+        ) return retake()
+        reservations.restart(request.token, deadlineOf)
+        const isRead = rows.every((_, i) => read[i] !== undefined)
+        this.#respond(
+          request,
+          isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR,
+          isRead ? jobs.map((job, i) => ({ ...job, body: jobBytes(read[i])! })) : [],
+          out
+        )
+      })
+    })
+    return true
+  }
+
+  /**
+   * Continues a claim that has found no job and does not wait for one. A job with an entry in flight counts as ready
+   * until that is applied. By then it may be back, or another may be ready, so that the tubes were never empty.
+   */
+  #lookAgain (claim: Claim, names: readonly string[], looksLeft: number, out: Outbox): void {
+    const { replica, busy, tubes } = this.#options
+    const next = tubes().best(claim.tubes)
+    const row = busy.has(next) ? next : looksLeft > 0 ? this.#leavingRow(claim) : undefined
+    if (row === undefined) return this.#settle(claim, out)
+    claim.open++
+    for (const tube of claim.tubes) tubes().drop(tube)
+    busy.wait(row, () => {
+      claim.open--
+      claim.tubes = names.map(name => tubes().get(name))
+      if (claim.isAbandoned) return this.#settle(claim, out)
+      if (this.#fill(claim, out)) return
+      if (replica.canAppend) return this.#lookAgain(claim, names, looksLeft - 1, out)
+      this.#forget(claim)
+      this.#respond(claim.request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
+    })
+  }
+
+  /** Returns a ready job of the claim's tubes that was picked for an entry which is not applied yet. */
+  #leavingRow ({ tubes }: Claim): number | undefined {
+    return tubes.map(tube => tube.lastPicked('ready')).find(row => this.#options.busy.has(row))
+  }
+
+  /** Picks ready jobs for a claim. Returns whether it picked any. */
+  #fill (claim: Claim, out: Outbox): boolean {
+    const { replica, store } = this.#options
+    const { rows } = store()
+    const before = claim.open
+    while (replica.canAppend && claim.open < claim.limit) {
+      const row = this.#best(claim, out)
+      if (row === -1 || (claim.open > 0 && claim.bytes + rows.bodyBytes(row) > claimBytesMax)) break
+      this.#give(claim, row, out)
+    }
+    if (claim.open > before) this.#leave(claim)
+    else if (!claim.isEnded) this.#awaitRates(claim, out)
+    return claim.open > before
+  }
+
+  /** Wakes the claims of tubes that only their rate holds back, when the next token is there. */
+  #awaitRates ({ tubes }: Claim, out: Outbox): void {
+    for (const tube of tubes) {
+      const { name, limiter } = tube
+      if (limiter === undefined || this.#rateTimers.has(name) || tube.heldBy !== 'rate') continue
+      this.#rateTimers.set(name, out.timer<RateDue>(limiter.waitMs, { kind: 'rate-due', tube: name }))
+    }
+  }
+
+  /**
+   * Returns the row of the next job for a claim, or -1 if there is none. If that job's body is being copied out of an
+   * old segment, it also returns -1 and the claim waits for the job, to preserve the order.
+   */
+  #best (claim: Claim, out: Outbox): number {
+    const { busy, tubes } = this.#options
+    const row = tubes().best(claim.tubes)
+    if (!busy.has(row)) return row
+    if (claim.awaitedRow === row) return -1
+    claim.awaitedRow = row
+    busy.wait(row, () => {
+      claim.awaitedRow = -1
+      for (const tube of claim.tubes) this.markReady(tube, out)
+    })
+    return -1
+  }
+
+  #give (claim: Claim, row: number, out: Outbox): void {
+    const { busy, tubes, store, bodies } = this.#options
+    const { rows } = store()
+    tubes().take(row)
+    busy.add(row)
+    claim.open++
+    claim.pickedAt = this.#options.now()
+    claim.bytes += rows.bodyBytes(row)
+    const body = bodies.kept(rows.id(row))
+    if (body !== undefined) this.#reserve(claim, row, body, out)
+    else this.#picked.push({ claim, row })
+    out.turnEnd()
+  }
+
+  #bodyRead (claim: Claim, row: number, body: Uint8Array | undefined, out: Outbox): void {
+    const { replica, store, busy } = this.#options
+    if (body !== undefined && replica.canAppend) return this.#reserve(claim, row, body, out)
+    const { rows } = store()
+    claim.open--
+    // The job returns to its tube a little later, so that it does not block other jobs meanwhile.
+    out.timer<JobAgain>(unreadMs, { kind: 'job-again', row, id: rows.id(row) })
+    if (body === undefined) reportUnread([row], rows, replica, out)
+    busy.free(row, out)
+    this.#resume(claim, out)
+  }
+
+  #reserve (claim: Claim, row: number, body: Uint8Array, out: Outbox): void {
+    const { entries, store, tubes, busy, inherited, recordUsage } = this.#options
+    const limiter = tubes().limiterOf(row)
+    const busyRow = limiter === undefined ? -1 : recordUsage(limiter)
+    if (busyRow !== -1) return busy.wait(busyRow, () => this.#reserve(claim, row, body, out))
+    const { token } = claim.request
+    const attempts = store().rows.jobs!.attempts(row) + 1
+    const change = { state: RowState.reserved, token, attempts }
+    entries.change(row, inherited.usedMs(row) === 0 ? change : { ...change, ...unusedTtr }, () => {
+      claim.open--
+      limiter?.started(claim.pickedAt)
+      claim.jobs.push({ ...describe(row, store()), body })
+      this.#resume(claim, out)
+    })
+  }
+
+  /** Called when the reservation of a picked job was committed or has failed. */
+  #resume (claim: Claim, out: Outbox): void {
+    if (claim.open > 0) return
+    if (claim.jobs.length > 0 || claim.isEnded) return this.#settle(claim, out)
+    // The tubes may have been dropped and recreated meanwhile.
+    if (claim.request.kind === 'claim-jobs') {
+      claim.tubes = this.#readableTubes(claim.request).map(name => this.#options.tubes().get(name))
+    }
+    for (const tube of claim.tubes) {
+      tube.waiting.add(claim)
+      this.markReady(tube, out)
+    }
+  }
+
+  #settle (claim: Claim, out: Outbox): void {
+    const { confirm, reservations, deadlineOf, busy } = this.#options
+    const { request } = claim
+    // A job may have been cancelled while the claim waited for its other jobs.
+    const held = reservations.with(request.token)
+    const jobs = held.length < claim.jobs.length
+      ? claim.jobs.filter(job => held.some(({ id }) => id === job.id))
+      : claim.jobs
+    if (claim.timer !== undefined) out.cancel(claim.timer)
+    this.#forget(claim)
+    // The client may have lost its right while the claim waited.
+    if (claim.isAbandoned || !this.#mayRead(request, jobs)) reservations.abandon(request.token, 'postponed')
+    else if (jobs.length > 0) {
+      // Restart the TTR of all jobs, because the first reservations may have been committed long before the last ones.
+      reservations.restart(request.token, deadlineOf)
+      return this.#respond(request, ErrorCode.NONE, jobs, out)
+    }
+    // An empty response is correct only if this replica is still the leader, and once the claims that took the last
+    // jobs are committed.
+    const respondEmpty = (): void => confirm(out, () => this.#respond(request, ErrorCode.NONE, [], out))
+    const row = this.#leavingRow(claim)
+    if (row === undefined) respondEmpty()
+    else busy.wait(row, respondEmpty)
+  }
+
+  #forget (claim: Claim): void {
+    this.#byToken.delete(claim.request.token)
+    this.#leave(claim)
+    for (const tube of claim.tubes) this.#options.tubes().drop(tube)
+  }
+
+  #respond (request: ClaimJobs | ClaimJob, errorCode: number, jobs: readonly ClaimedJob[], out: Outbox): void {
+    if (this.#open.delete(request)) respond(request, errorCode, jobs, out)
+  }
+
+  #leave (claim: Claim): void {
+    for (const tube of claim.tubes) tube.waiting.delete(claim)
+  }
+}
+
+function respond (
+  { replyTo, correlation }: ClaimJobs | ClaimJob,
+  errorCode: number,
+  jobs: readonly ClaimedJob[],
+  out: Outbox
+): void {
+  out.tell<JobsClaimed>(replyTo, { kind: 'jobs-claimed', correlation, errorCode, jobs })
+}
+
+export function describe (row: number, { rows }: PendingStore): Omit<ClaimedJob, 'body'> {
+  const jobs = rows.jobs!
+  const job = {
+    id: rows.id(row),
+    tube: jobs.tube(row),
+    priority: jobs.priority(row),
+    ttrMs: jobs.ttrMs(row),
+    attempts: jobs.attempts(row),
+    crashes: jobs.crashes(row)
+  }
+  if (!rows.optional.has(row)) return job
+  const key = rows.optional.text(row, 'key')
+  const trace = rows.optional.text(row, 'trace')
+  const run = rows.optional.number(row, 'isRun') === 1 && { runKey: jobs.idempotencyKey(row) }
+  if (trace !== '') Object.assign(job, { trace })
+  return Object.assign(job, key !== '' && { key }, keepsResult(rows, row) && { keepsResult: true }, run)
+}

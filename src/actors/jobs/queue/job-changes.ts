@@ -1,0 +1,218 @@
+/**
+ * Writes the entries that change a job's state, and adjusts its counts. Statistics are updated at the commit.
+ *
+ * | the job is                          | attempts | crashes |
+ * |---|---|---|
+ * | released or buried by its worker    | kept     | kept    |
+ * | postponed                           | - 1      | kept    |
+ * | taken back: TTR over, worker lost   | kept     | + 1     |
+ * | kicked while buried                 | 0        | 0       |
+ *
+ * Below the feature level {@link jobCrashesLevel}, no job is postponed and no crash is counted. Below
+ * {@link schedulesLevel}, or beyond their budget, last errors are kept only in the leader's memory.
+ */
+import { jobControlLevel, jobCrashesLevel, schedulesLevel } from '../../../base/versions.ts'
+import { crashesMax, type JobColumns } from '../../../pending/entries.ts'
+import type { TextColumn } from '../../../pending/optional-columns.ts'
+import { RowState } from '../../../pending/rows.ts'
+import type { Claim } from './claims.ts'
+import type { JobParts } from '../job-parts.ts'
+import type { FinishJob } from '../messages.ts'
+import { atOnce } from './new-jobs.ts'
+import type { Reservation } from './reservations.ts'
+import type { Ending, Results } from '../flows/results.ts'
+import type { Tubes } from './tubes.ts'
+import type { Waiters } from '../flows/waiters.ts'
+
+/** The last errors of reservations that their workers did not end. */
+export const takenBackErrors = {
+  expired: 'the time to run (TTR) expired',
+  lost: 'the connection to the worker was lost'
+} as const
+/** The token of a job that has lost its worker without counting a crash, because the worker's broker has stopped. */
+const interruptedToken = -1
+const cancelled: Ending = { outcome: 'cancelled', token: 0 }
+
+type Change = { -readonly [Name in keyof JobColumns]?: JobColumns[Name] }
+
+export interface JobChangesOptions extends JobParts {
+  readonly tubes: () => Tubes<Claim>
+  readonly results: Results
+  readonly waiters: Waiters
+}
+
+/** Each method takes a job that has no log entry in flight, and marks it busy until the new entry is committed. */
+export class JobChanges {
+  readonly #options: JobChangesOptions
+
+  constructor (options: JobChangesOptions) {
+    this.#options = options
+  }
+
+  /** Completes a job for its worker, or cancels it for any other client. */
+  delete (row: number, { token, isLate, mayBeLate, result, resultDropped }: FinishJob, committed: () => void): void {
+    // No worker can have run a job that still waits for others.
+    const hasRun = token !== 0 ||
+      ((isLate === true || (mayBeLate === true && this.#wasLost(row))) && !this.#options.tubes().isHeld(row))
+    this.#end(row, hasRun ? { outcome: 'completed', token, result, resultDropped } : cancelled, committed)
+  }
+
+  /** Cancels a job, and ends its reservation if it has one. */
+  cancel (row: number): void {
+    this.#end(row, cancelled, () => {})
+  }
+
+  /** Releases, buries or kicks a job. */
+  move (row: number, request: FinishJob, committed: () => void): void {
+    const { id, token, to, delayMs, priority, postpone } = request
+    const { rows, histories, dateMs } = this.#options
+    const change: Change = to === 'buried'
+      ? { state: RowState.buried, due: dateMs() }
+      : { state: RowState.job, due: delayMs > 0 ? dateMs() + delayMs : atOnce }
+    if (priority !== -1) change.priority = priority
+    const count = to === 'buried' ? 'buries' : rows().state(row) === RowState.reserved ? 'releases' : 'kicks'
+    const isPostponed = count === 'releases' && postpone === true
+    const uncounted = count === 'kicks' ? this.#reset(row, change) : isPostponed ? this.#postpone(row, change) : 0
+    this.#change(row, change, token, count === 'kicks' ? {} : request, hasEnded => {
+      if (hasEnded) return committed()
+      const history = histories.of(id)
+      history[count]++
+      history.earlierAttempts += uncounted
+      history.delayMs = delayMs
+      committed()
+    })
+  }
+
+  /** Makes a buried or delayed job ready. */
+  kick (row: number, committed: () => void): void {
+    const { rows, tubes, entries, histories } = this.#options
+    const change: Change = { state: RowState.job, due: atOnce }
+    const uncounted = this.#reset(row, change)
+    tubes().pick(row)
+    entries.change(row, change, () => {
+      const history = histories.of(rows().id(row))
+      history.kicks++
+      history.earlierAttempts += uncounted
+      committed()
+    })
+  }
+
+  /**
+   * Ends a reservation because its TTR has expired or its worker is gone. The job is ready again, unless it has had as
+   * many attempts as its tube allows.
+   */
+  takeBack ({ row, id, abandoned }: Reservation): void {
+    const { rows, tubes, histories, dateMs } = this.#options
+    const isPostponed = abandoned === 'postponed' || abandoned === 'interrupted'
+    const isExhausted = !isPostponed && tubes().isExhausted(row)
+    const change: Change = isExhausted
+      ? { state: RowState.buried, due: dateMs(), token: 0 }
+      : { state: RowState.job, due: atOnce, token: 0 }
+    if (abandoned === 'interrupted' && this.#options.featureLevel() >= jobControlLevel) change.token = interruptedToken
+    const uncounted = isPostponed ? this.#postpone(row, change) : 0
+    if (!isPostponed && this.#countsCrashes) change.crashes = Math.min(rows().jobs!.crashes(row) + 1, crashesMax)
+    const { totals } = tubes().pick(row)!
+    this.#change(row, change, 0, isPostponed ? {} : { error: takenBackErrors[abandoned ?? 'expired'] }, hasEnded => {
+      if (isExhausted) totals.exhausted++
+      if (abandoned === undefined) totals.timeouts++
+      if (hasEnded) return
+      if (uncounted > 0) histories.of(id).earlierAttempts += uncounted
+      if (abandoned === undefined) histories.of(id).timeouts++
+      if (isExhausted) histories.of(id).buries++
+    })
+  }
+
+  /**
+   * Writes a change with the job's new last error, if it has one. Under the policy `run`, burying a child ends it for
+   * good instead: a kick could otherwise block a parent that is already running.
+   * @param token  the token of the request, or 0
+   */
+  #change (
+    row: number,
+    change: Change,
+    token: number,
+    { error, stack = '' }: Pick<FinishJob, 'error' | 'stack'>,
+    committed: (hasEnded: boolean) => void
+  ): void {
+    const { rows, flows, debounces, tubes, entries, histories } = this.#options
+    if (change.state === RowState.job && debounces().hasSuccessor(row)) {
+      return this.#end(row, cancelled, () => committed(true))
+    }
+    const isStored = error !== undefined && this.#storesErrors
+    const before = rows().optional.text(row, 'lastError')
+    // If the new error cannot be stored, the older one is cleared, or it would be reported as the last.
+    const lastError = error === undefined ? before : isStored ? error : ''
+    if (change.state === RowState.buried && flows().failsForGood(row)) {
+      return this.#end(row, { outcome: 'failed', token, lastError }, () => committed(true))
+    }
+    const setText = (name: TextColumn, text: string): void => {
+      if (text !== rows().optional.text(row, name)) (change.optional ??= {})[name] = text
+    }
+    setText('lastError', lastError)
+    if (error !== undefined) setText('stack', isStored && this.#storesStacks ? stack : '')
+    if (change.state === RowState.buried) setText('debounceId', '')
+    tubes().pick(row)
+    entries.change(row, change, () => {
+      if (error !== undefined && !isStored) histories.of(rows().id(row)).lastError = error
+      committed(false)
+    })
+  }
+
+  /** Every unfinished job ends here. It becomes a done job, or is removed. */
+  #end (row: number, ending: Ending, committed: () => void): void {
+    const { rows, tubes, entries, bodies, histories, results, waiters } = this.#options
+    const { outcome, token } = ending
+    const id = rows().id(row)
+    const isKept = rows().optional.has(row) && results.keeps(row)
+    const { name, totals } = tubes().pick(row)!
+    const ended = (): void => {
+      bodies.forget(id)
+      histories.delete(id)
+      if (outcome !== 'failed') totals.deleted++
+      if (!isKept) waiters.removed(id, name, outcome)
+      committed()
+    }
+    if (isKept) results.store(row, ending, ended)
+    else entries.end(row, token, ended)
+  }
+
+  /** Whether rows can take another error. Ending a reservation must work either way. */
+  get #storesErrors (): boolean {
+    const { rows, featureLevel, jobLimits } = this.#options
+    return featureLevel() >= schedulesLevel && rows().optional.textMemory('lastError') < jobLimits.errorsBytesMax
+  }
+
+  get #storesStacks (): boolean {
+    const { rows, featureLevel, jobLimits } = this.#options
+    return featureLevel() >= jobControlLevel && rows().optional.textMemory('stack') < jobLimits.stacksBytesMax
+  }
+
+  /** Whether the job's last reservation was taken from its worker. One that the worker has ended leaves its token. */
+  #wasLost (row: number): boolean {
+    const jobs = this.#options.rows().jobs!
+    return jobs.token(row) === interruptedToken || (jobs.token(row) === 0 && jobs.crashes(row) > 0)
+  }
+
+  get #countsCrashes (): boolean {
+    return this.#options.featureLevel() >= jobCrashesLevel
+  }
+
+  /** Refunds the current attempt. Returns the number of refunded attempts. */
+  #postpone (row: number, change: Change): number {
+    if (!this.#countsCrashes) return 0
+    change.attempts = this.#options.rows().jobs!.attempts(row) - 1
+    return 1
+  }
+
+  /**
+   * Resets the counts of a buried job, so that it is retried like a new one. Returns the number of refunded attempts.
+   */
+  #reset (row: number, change: Change): number {
+    const rows = this.#options.rows()
+    if (rows.state(row) !== RowState.buried) return 0
+    change.attempts = 0
+    // `crashes` is written only if it is above 0, which proves that the cluster's feature level supports the field.
+    if (rows.jobs!.crashes(row) > 0) change.crashes = 0
+    return rows.jobs!.attempts(row)
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * Serves the requests that name a job by its id, or a reservation by its token. A request for a job with an entry in
+ * flight waits for that entry, and then starts again.
+ */
+import { Operation } from '../../../domain/acl.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import { jobBounds } from '../../../domain/job-bounds.ts'
+import { RowState } from '../../../pending/rows.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { Claim, Claims } from './claims.ts'
+import { finishOperation } from '../job-access.ts'
+import type { JobChanges } from './job-changes.ts'
+import type { InheritedReservations } from './inherited-reservations.ts'
+import type { JobParts } from '../job-parts.ts'
+import { findJob, outcomeOf } from '../job-rows.ts'
+import type { AbandonJobs, ClaimJob, ExtendJob, FinishJob } from '../messages.ts'
+import type { Receipts } from './receipts.ts'
+import type { Tubes } from './tubes.ts'
+
+export interface JobCommandsOptions extends JobParts {
+  readonly tubes: () => Tubes<Claim>
+  readonly inherited: InheritedReservations
+  readonly claims: Claims
+  readonly changes: JobChanges
+  readonly receipts: Receipts
+  /** Ends the reservations whose deadlines have passed. */
+  readonly processDue: (out: Outbox) => void
+}
+
+const verbs = { deleted: 'delete', ready: 'kick', buried: 'bury' } as const
+
+export class JobCommands {
+  readonly #options: JobCommandsOptions
+
+  constructor (options: JobCommandsOptions) {
+    this.#options = options
+  }
+
+  claim (request: ClaimJob, out: Outbox): void {
+    const { replica, busy, claims, responses } = this.#options
+    const rows = this.#options.rows()
+    const row = this.#rowOf(request, 'jobReserve', Operation.Read)
+    if (busy.has(row)) return busy.wait(row, () => this.claim(request, out))
+    const isFree = row !== -1 && (rows.state(row) === RowState.job || rows.state(row) === RowState.buried)
+    if (isFree && !replica.canAppend) return responses.fail(request, out)
+    responses.open.delete(request)
+    claims.takeOne(request, isFree && this.#mayTake(request, row) ? row : -1, out)
+  }
+
+  /** Reserving a job that is buried, delayed or paused has the effect of a kick, so it needs the same right. */
+  #mayTake (request: ClaimJob, row: number): boolean {
+    const { rows, tubes, access } = this.#options
+    if (request.caller === undefined || !tubes().canTake(row)) return true
+    const tube = rows().jobs!.tube(row)
+    if (!tubes().isKickable(row) && tubes().find(tube)!.pause === -1) return true
+    if (!access.allows(request, 'jobReserve', Operation.Alter, tube)) return false
+    access.changed(request, 'jobReserve', tube, `reserve job ${request.id}, which is buried, delayed or paused`)
+    return true
+  }
+
+  finish (request: FinishJob, out: Outbox): void {
+    const { replica, busy, store, tubes, debounces, entries, changes, receipts, responses, dateMs } = this.#options
+    const { id, token, to, result } = request
+    if (this.#isTooLarge(request, 'result', result, jobBounds.resultBytesMax, out)) return
+    const { rows, outcomes } = store()
+    const row = this.#rowOf(request, 'jobFinish', finishOperation(request))
+    // This may be the retry of a delete whose response was lost.
+    if (row === -1) {
+      const isDone = to === 'deleted' && outcomes.of(id) !== undefined && outcomes.offsetOf(id) === token
+      return this.#repeated(request, isDone, out)
+    }
+    // A job that is about to be replaced would survive if its successor went first.
+    const busyRow = busy.has(row) ? row : debounces().predecessorOf(row)
+    if (busyRow !== -1 && busy.has(busyRow)) {
+      // The result is borrowed for this turn only.
+      const own = { ...request, result: result && new Uint8Array(result) }
+      return busy.wait(busyRow, () => this.finish(own, out))
+    }
+    const isOwn = rows.jobs!.token(row) === token
+    const state = rows.state(row)
+    if (state === RowState.done) {
+      const endedBy = outcomeOf(rows, row) === 'failed' ? 'buried' : 'deleted'
+      return this.#repeated(request, isOwn && to === endedBy, out)
+    }
+    const isHeld = state === RowState.reserved
+    if (!isHeld && token !== 0) return this.#repeated(request, isOwn && to !== 'deleted', out)
+    const isAllowed = isHeld
+      ? isOwn
+      : tubes().isHeld(row)
+      ? to === 'deleted' && request.isLate !== true
+      : to !== 'ready' || tubes().isKickable(row)
+    if (!isAllowed) return responses.done(request, false, out)
+    if (!replica.canAppend) return responses.fail(request, out)
+    // A worker's completions and releases are its ordinary work, which the audit log leaves out.
+    const auditedTube = token === 0 || to === 'buried' ? rows.jobs!.tube(row) : undefined
+    const committed = (): void => {
+      if (auditedTube !== undefined) {
+        this.#options.access.changed(request, 'jobFinish', auditedTube, `${verbs[to]} job ${id}`)
+      }
+      responses.done(request, true, out)
+    }
+    receipts.cover(request, () => {
+      if (to === 'deleted') changes.delete(row, request, committed)
+      else changes.move(row, request, committed)
+    })
+    if (entries.isOverdue) entries.flush(dateMs(), out)
+    out.turnEnd()
+  }
+
+  extend (request: ExtendJob, out: Outbox): void {
+    const { progress } = request
+    if (this.#isTooLarge(request, 'progress', progress, jobBounds.progressBytesMax, out)) return
+    this.#extend(request, progress && new Uint8Array(progress), out)
+  }
+
+  /** @param report  a copy of the request's progress */
+  #extend (request: ExtendJob, report: Uint8Array | undefined, out: Outbox): void {
+    const { busy, reservations, inherited, progress, responses, deadlineOf } = this.#options
+    const row = this.#rowOf(request, 'jobFinish', Operation.Read)
+    if (busy.has(row)) return busy.wait(row, () => this.#extend(request, report, out))
+    const reservation = reservations.of(row)
+    if (reservation?.token !== request.token || reservation.abandoned !== undefined) {
+      return responses.done(request, false, out)
+    }
+    reservations.extend(reservation, deadlineOf(row))
+    if (report !== undefined) progress.set(row, report)
+    if (!inherited.renew(reservation, out)) {
+      return busy.has(row) ? this.#extend(request, undefined, out) : responses.fail(request, out)
+    }
+    // The extension is valid only if this replica is still the leader: a new leader has its own deadline.
+    responses.confirm(out, () => {
+      const isHeld = reservations.of(row) === reservation && reservation.abandoned === undefined
+      if (!isHeld || busy.has(row)) return this.#extend(request, undefined, out)
+      // The worker counts its TTR from the response, however long the confirmation took.
+      reservations.extend(reservation, deadlineOf(row))
+      responses.done(request, true, out)
+    })
+  }
+
+  /**
+   * Releases the jobs of a lost worker. The response waits for the commit, so the request is retried if the leader
+   * changes first.
+   */
+  abandon (request: AbandonJobs, out: Outbox): void {
+    const { busy, reservations, claims, responses, processDue } = this.#options
+    const how = request.postpone !== true ? 'lost' : request.wasReceived === true ? 'interrupted' : 'postponed'
+    for (const token of request.tokens) {
+      reservations.abandon(token, how)
+      claims.abandon(token, out)
+    }
+    processDue(out)
+    const held = request.tokens.flatMap(token => reservations.with(token))
+    // Confirm leadership, because a newer leader would not know that the worker is gone.
+    if (held.length === 0) return responses.confirm(out, () => responses.done(request, true, out))
+    const inFlight = held.filter(({ row }) => busy.has(row))
+    let open = inFlight.length
+    if (open === 0) responses.fail(request, out)
+    for (const { row } of inFlight) {
+      busy.wait(row, () => {
+        if (--open === 0) this.abandon(request, out)
+      })
+    }
+  }
+
+  /** Rejects the request if the bytes exceed their limit. */
+  #isTooLarge (
+    request: FinishJob | ExtendJob,
+    name: string,
+    bytes: Uint8Array | undefined,
+    bytesMax: number,
+    out: Outbox
+  ): boolean {
+    if (bytes === undefined || bytes.length <= bytesMax) return false
+    const text = `a job's ${name} has ${bytes.length} bytes; the limit is ${bytesMax}, so store it elsewhere`
+    this.#options.responses.reject(request, ErrorCode.MESSAGE_TOO_LARGE, out, text)
+    return true
+  }
+
+  /** Returns the row of the request's job, or -1 if there is no such job or the client lacks the right. */
+  #rowOf (request: ClaimJob | FinishJob | ExtendJob, api: string, operation: Operation): number {
+    const rows = this.#options.rows()
+    const row = findJob(rows, request.id)
+    if (row === -1 || this.#options.debounces().isReplaced(row)) return -1
+    if (request.caller === undefined) return row
+    return this.#options.access.allows(request, api, operation, rows.jobs!.tube(row)) ? row : -1
+  }
+
+  /** Responds to a request for a reservation that has ended. It succeeds only if its token ended the reservation. */
+  #repeated (request: FinishJob, isDone: boolean, out: Outbox): void {
+    const wasDone = isDone && request.token !== 0
+    this.#options.responses.done(request, wasDone, out, wasDone)
+  }
+}

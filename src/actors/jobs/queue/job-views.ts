@@ -1,0 +1,301 @@
+/** Serves the read-only requests about jobs and tubes. */
+import { Operation } from '../../../domain/acl.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import { endlessPauseMs } from '../../../domain/job-bounds.ts'
+import { jobMatcher } from '../../../domain/job-search.ts'
+import { createdMsOf } from '../../../pending/body.ts'
+import type { Outbox, Reply } from '../../../runtime/actor.ts'
+import { type Claim, describe } from './claims.ts'
+import { jobBytes } from './job-bodies.ts'
+import { noHistory } from './job-histories.ts'
+import { allTubesMax } from '../job-limits.ts'
+import type { JobParts } from '../job-parts.ts'
+import { findJob, isResultDropped, outcomeOf, StoredPolicy } from '../job-rows.ts'
+import type { FindJob, JobFound, JobState, ListTubes, SeenJob, TubeCounts, TubesListed, UseTubes } from '../messages.ts'
+import { earlierState } from '../messages.ts'
+import { limitsView } from '../limits/limits-view.ts'
+import { never } from './pauses.ts'
+import type { Results } from '../flows/results.ts'
+import { searchStep, type Selection } from './search-step.ts'
+import type { Statuses } from '../flows/statuses.ts'
+import type { Tube, Tubes } from './tubes.ts'
+
+/** An actor that serves job clients (an edge) is considered gone if it sends no {@link UseTubes} for this long. */
+const edgeMsMax = 60_000
+/** The limits of one response. */
+const foundMax = 1000
+const foundBytesMax = 1 << 20
+/**
+ * The maximum number of reservations that one request scans. All tubes share one heap, so finding the reservations of
+ * one tube could otherwise take long.
+ */
+const reservationsMax = 100_000
+
+/** The maximum number of ready jobs examined to find each tube's oldest one: per response, and (below) per tube. */
+const agesMax = 65_536
+const tubeAgesMax = 4096
+
+export interface JobViewsOptions extends JobParts {
+  readonly tubes: () => Tubes<Claim>
+  readonly results: Results
+  readonly statuses: Statuses
+}
+
+export class JobViews {
+  readonly #options: JobViewsOptions
+  /** The last report of the tubes in use from each actor that serves job clients, and when it arrived. */
+  readonly #edges = new Map<number, { readonly tubes: UseTubes['tubes'], readonly at: number }>()
+  #readings = 0
+
+  constructor (options: JobViewsOptions) {
+    this.#options = options
+  }
+
+  /** Whether a read of bodies is in flight, which refers to rows by their numbers. */
+  get isReading (): boolean {
+    return this.#readings > 0
+  }
+
+  /** Resets the state when this replica becomes the leader. The client-facing actors report their tubes again. */
+  begin (): void {
+    this.#edges.clear()
+    this.#readings = 0
+  }
+
+  /** Leaves out new tubes above the limit. Each edge limits only its own, and a cluster may have hundreds of edges. */
+  use ({ from, tubes: reported }: UseTubes, now: number): void {
+    const known = this.#options.tubes()
+    let room = allTubesMax(this.#options.jobLimits) - known.count
+    const tubes = reported.filter(([name]) => known.find(name) !== undefined || --room >= 0)
+    this.#count(tubes, 1)
+    this.#forget(from)
+    if (tubes.length > 0) this.#edges.set(from, { tubes, at: now })
+    this.#expire(now)
+  }
+
+  #expire (now: number): void {
+    for (const [edge, { at }] of this.#edges) if (now - at > edgeMsMax) this.#forget(edge)
+  }
+
+  #forget (edge: number): void {
+    this.#count(this.#edges.get(edge)?.tubes ?? [], -1)
+    this.#edges.delete(edge)
+  }
+
+  #count (used: UseTubes['tubes'], times: number): void {
+    const tubes = this.#options.tubes()
+    for (const [name, using, watching] of used) {
+      const tube = tubes.get(name)
+      tube.using += times * using
+      tube.watching += times * watching
+      tubes.drop(tube)
+    }
+  }
+
+  handle (request: FindJob | ListTubes, out: Outbox): void {
+    const { busy, tubes, responses, now, dateMs } = this.#options
+    const done = (reply: Reply): void => responses.send(request, reply, out)
+    const read = (): void => responses.confirm(out, () => this.#respond(request, now(), dateMs(), out, done))
+    // A job leaves its tube's heap as soon as a change to it is in flight. Wait for the commit, or the search would
+    // reflect an uncommitted change.
+    const state = request.kind === 'find-job' && request.id === 0 ? request.state : undefined
+    const isInHeap = state === 'ready' || state === 'delayed' || state === 'buried'
+    const row = isInHeap ? tubes().find(request.tube)?.lastPicked(state) ?? -1 : -1
+    if (busy.has(row)) busy.wait(row, read)
+    else read()
+  }
+
+  #respond (
+    request: FindJob | ListTubes,
+    now: number,
+    dateMs: number,
+    out: Outbox,
+    done: (reply: Reply) => void
+  ): void {
+    if (request.kind === 'find-job') return this.#find(request, now, dateMs, out, done)
+    this.#expire(now)
+    const { tube: name, limit, correlation } = request
+    const all = name === ''
+      ? [...this.#options.tubes().all]
+      : [this.#options.tubes().find(name)].filter(tube => tube !== undefined)
+    const found = all.filter(tube => this.#options.access.shows(request, Operation.Describe, tube.name))
+    const shown = firstByName(found, limit)
+    const ages = Math.min(tubeAgesMax, Math.ceil(agesMax / shown.length))
+    done(
+      {
+        kind: 'tubes-listed',
+        correlation,
+        errorCode: ErrorCode.NONE,
+        tubes: shown.map(tube => this.#countsOf(tube, ages, name !== '', dateMs)),
+        omitted: found.length - shown.length
+      } as TubesListed
+    )
+  }
+
+  #find (request: FindJob, now: number, dateMs: number, out: Outbox, done: (reply: Reply) => void): void {
+    const { id, withBody, search, correlation } = request
+    const { store, bodies, histories } = this.#options
+    const { rows } = store()
+    const { found, ...next } = this.#select(request)
+    if (found.length === 0) {
+      return done({ kind: 'job-found', correlation, errorCode: ErrorCode.NONE, jobs: [], ...next } as JobFound)
+    }
+    const stack = id === 0 ? '' : rows.optional.text(found[0]!, 'stack')
+    const jobs = found.map(row => ({ ...this.#describe(row, now, dateMs), dueMs: rows.due(row) }))
+    const segments = found.map(row => rows.place(row).segment)
+    this.#readings++
+    // The creation time of a job is stored in its body.
+    bodies.read(found, store(), out, read => {
+      this.#readings--
+      const isRead = found.every((_, index) => read[index] !== undefined)
+      // A file may have been deleted because its jobs have ended or were relocated meanwhile.
+      const hasLeft = (row: number, index: number): boolean =>
+        rows.find(jobs[index]!.id) !== row || rows.place(row).segment !== segments[index]
+      if (!isRead && found.some(hasLeft)) return this.#find(request, now, dateMs, out, done)
+      const seen = (isRead ? jobs : []).map(({ dueMs, lastError, progress, trace, ...job }, index) => {
+        const whole = read[index]!
+        const createdMs = createdMsOf(whole)
+        const delayMs = job.state === 'done' ? 0 : histories.find(job.id)?.delayMs ?? Math.max(0, dueMs - createdMs)
+        // An error or the progress may quote the body, so they need the same right.
+        const quotes = withBody &&
+          {
+            ...lastError !== undefined && { lastError },
+            ...progress !== undefined && { progress },
+            ...stack !== '' && { stack }
+          }
+        return { ...job, ...quotes, delayMs, createdMs, body: withBody ? jobBytes(whole)! : noBody }
+      })
+      const matches = search && jobMatcher(search.text)
+      done(
+        {
+          kind: 'job-found',
+          correlation,
+          errorCode: isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR,
+          jobs: matches === undefined ? seen : seen.filter(({ body, lastError }) => matches(body, lastError)),
+          ...next
+        } as JobFound
+      )
+    })
+  }
+
+  #select (request: FindJob): Selection {
+    const { id, tube, state, limit, withBody, ownId, search } = request
+    const { replica, tubes, debounces, access, results, statuses } = this.#options
+    const rows = this.#options.rows()
+    if (id !== 0 || ownId !== undefined) {
+      const row = id === 0 ? rows.jobs!.findByKey(tube, ownId!) : findJob(rows, id)
+      const isShown = row !== -1 && !results.isExpired(row) && !debounces().isReplaced(row) &&
+        access.allows(request, 'jobFind', withBody ? Operation.Read : Operation.Describe, rows.jobs!.tube(row))
+      return { found: isShown ? [row] : [] }
+    }
+    if (search === undefined || tubes().find(tube) === undefined) return { found: this.#first(tube, state, limit) }
+    return searchStep(rows, replica.term, search.cursor, row => {
+      if (rows.jobs!.tube(row) !== tube) return false
+      const actual = statuses.stateOf(row)
+      return actual !== 'done' && (search.inAnyState || state === actual || state === earlierState(actual))
+    })
+  }
+
+  /** Returns the jobs of a tube that will leave the given state first, as many as fit into one response. */
+  #first (name: string, state: JobState, limit: number): number[] {
+    const { rows } = this.#options.store()
+    const tube = this.#options.tubes().find(name)
+    const found: number[] = []
+    if (tube === undefined) return found
+    let bytes = 0
+    for (const row of state === 'reserved' ? this.#reservedIn(name) : tube[state].inOrder()) {
+      bytes += rows.bodyBytes(row)
+      if (found.length > 0 && bytes > foundBytesMax) break
+      found.push(row)
+      if (found.length >= Math.min(limit, foundMax)) break
+    }
+    return found
+  }
+
+  *#reservedIn (tube: string): Generator<number> {
+    const jobs = this.#options.store().rows.jobs!
+    let left = reservationsMax
+    for (const { row } of this.#options.reservations.inOrder()) {
+      if (jobs.tube(row) === tube) yield row
+      if (--left === 0) return
+    }
+  }
+
+  #describe (row: number, now: number, dateMs: number): Omit<SeenJob, 'createdMs' | 'body'> {
+    const { store, reservations, histories, progress, statuses } = this.#options
+    const { rows } = store()
+    const job = describe(row, store())
+    const state = statuses.stateOf(row)
+    const leftMs = state === 'delayed' || state === 'done'
+      ? rows.due(row) - dateMs
+      : state === 'reserved'
+      ? (reservations.of(row)?.rank ?? now) - now
+      : 0
+    const { earlierAttempts, ...history } = histories.find(job.id) ?? noHistory
+    return {
+      ...job,
+      reserves: job.attempts + earlierAttempts,
+      state,
+      remainingMs: Math.max(0, leftMs),
+      ...history,
+      ...this.#optionsOf(row),
+      lastError: statuses.lastErrorOf(row),
+      progress: progress.of(row)
+    }
+  }
+
+  /** Describes the job's result and its place in a flow, as far as it has them. */
+  #optionsOf (row: number): Partial<SeenJob> {
+    const rows = this.#options.rows()
+    const flows = this.#options.flows()
+    const { keepMs, keepFailedMs, debounceId, parent, onChildFailure } = rows.optional.of(row) ?? {}
+    const outcome = outcomeOf(rows, row)
+    return {
+      ...keepMs !== undefined && { keepMs },
+      ...keepFailedMs !== undefined && { keepFailedMs },
+      ...debounceId !== undefined && { debounceId },
+      ...parent !== undefined && { parent },
+      ...onChildFailure !== undefined && {
+        onChildFailure: onChildFailure === StoredPolicy.run ? 'run' : 'fail',
+        children: flows.children(row).length,
+        unfinishedChildren: flows.unfinishedChildren(row)
+      },
+      ...outcome !== undefined && { outcome, resultDropped: isResultDropped(rows, row) }
+    }
+  }
+
+  #countsOf (tube: Tube<Claim>, ages: number, isAlone: boolean, dateMs: number): TubeCounts {
+    const { tubes, store } = this.#options
+    const { name, counts, waiting, using, watching, totals, pause } = tube
+    const pauseEndMs = pause === -1 ? 0 : store().rows.due(pause)
+    const pauseLeftMs = pauseEndMs === never ? endlessPauseMs : Math.max(0, pauseEndMs - dateMs)
+    return {
+      name,
+      ...counts,
+      oldestReadyMs: tubes().oldestReadyMs(tube, ages, dateMs),
+      ...limitsView(tube, isAlone),
+      waiting: waiting.size,
+      using,
+      watching,
+      ...totals,
+      pauseMs: Math.max(tube.pauseMs, pauseLeftMs),
+      pauseLeftMs
+    }
+  }
+}
+
+const noBody = new Uint8Array(0)
+
+/** Returns the first tubes by name without sorting all of them, because each metrics scrape requests the first few. */
+function firstByName<T extends { readonly name: string }> (tubes: readonly T[], limit: number): T[] {
+  const cut = (some: T[]): T[] => some.sort((a, b) => a.name < b.name ? -1 : 1).slice(0, limit)
+  let first: T[] = []
+  let last: T | undefined
+  for (const tube of tubes) {
+    if (last !== undefined && tube.name > last.name) continue
+    if (first.push(tube) <= 2 * limit) continue
+    first = cut(first)
+    last = first.at(-1)
+  }
+  return cut(first)
+}

@@ -1,0 +1,68 @@
+/** Makes a tube's buried or delayed jobs ready, a limited number per turn, because there may be millions. */
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { Claim } from './claims.ts'
+import type { JobChanges } from './job-changes.ts'
+import type { JobParts } from '../job-parts.ts'
+import type { JobsKicked, KickJobs } from '../messages.ts'
+import type { Placement } from './placement.ts'
+import type { Tubes } from './tubes.ts'
+
+const kicksPerTurn = 8192
+
+interface Kick {
+  readonly request: KickJobs
+  count: number
+  readonly from: 'buried' | 'delayed'
+}
+
+export interface KicksOptions extends JobParts {
+  readonly tubes: () => Tubes<Claim>
+  readonly changes: JobChanges
+  readonly placement: Placement
+}
+
+export class Kicks {
+  readonly #options: KicksOptions
+
+  constructor (options: KicksOptions) {
+    this.#options = options
+  }
+
+  handle (request: KickJobs, out: Outbox): void {
+    const { busy, tubes } = this.#options
+    const tube = tubes().find(request.tube)
+    // A kick goes to delayed jobs only if none is buried, so wait if every buried job has a change in flight.
+    const row = tube?.buried.count === 0 ? tube.lastPicked('buried') : -1
+    const from = tube?.counts.buried === 0 && request.buriedOnly !== true ? 'delayed' : 'buried'
+    if (busy.has(row)) busy.wait(row, () => this.handle(request, out))
+    else this.#kick({ request, count: 0, from }, out)
+  }
+
+  #kick (kick: Kick, out: Outbox): void {
+    const { replica, busy, tubes, changes, placement, responses } = this.#options
+    const { request } = kick
+    const wanted = Math.min(kicksPerTurn, request.limit - kick.count)
+    const heap = tubes().find(request.tube)?.[kick.from]
+    if (kick.count === 0 && !replica.canAppend) return responses.fail(request, out)
+    let open = 0
+    let busyRow = -1
+    for (let row = heap?.first ?? -1; row !== -1 && open < wanted && replica.canAppend; row = heap!.first) {
+      if (busy.has(row)) {
+        placement.setAside(row)
+        busyRow = row
+        continue
+      }
+      open++
+      changes.kick(row, () => {
+        kick.count++
+        if (--open === 0) this.#kick(kick, out)
+      })
+    }
+    if (open > 0) return out.turnEnd()
+    if (busyRow !== -1) return busy.wait(busyRow, () => this.#kick(kick, out))
+    const { correlation } = request
+    const reply: JobsKicked = { kind: 'jobs-kicked', correlation, errorCode: ErrorCode.NONE, count: kick.count }
+    responses.confirm(out, () => responses.send(request, reply, out))
+  }
+}

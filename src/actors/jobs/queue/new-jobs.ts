@@ -1,0 +1,350 @@
+/**
+ * Stores new jobs, in one batch per turn. While a tube has a job with an idempotency key, in any state, no second job
+ * with that key is put.
+ *
+ * A duplicate is reported only when the existing job has no entry in flight and leadership is confirmed, because the
+ * job may have ended under another leader.
+ */
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Offset } from '../../../base/ids.ts'
+import type { Columns } from '../../../pending/entries.ts'
+import { RowState } from '../../../pending/rows.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { Claim } from './claims.ts'
+import { putBytesMax } from './job-entries.ts'
+import { type JobNumbers, numberJobs, scopedKey } from './job-numbers.ts'
+import type { JobParts } from '../job-parts.ts'
+import { optionalColumnsOf, StoredOutcome } from '../job-rows.ts'
+import type { NewJob, PauseTube, PutJobs, RetryToken, SetLimits } from '../messages.ts'
+import { type Receipts, wasDone } from './receipts.ts'
+import type { Results } from '../flows/results.ts'
+import type { Tubes } from './tubes.ts'
+
+/** The due time that is stored for a job without a delay. It is 0, so that setting the clock back cannot delay it. */
+export const atOnce = 0
+/** The approximate size of a job's entry without its body, tube and idempotency key. */
+const entryBytes = 64
+/** The trace contexts of one put must fit into a message between brokers, beside its bodies. */
+const putTracesBytesMax = 1 << 20
+const nothing: readonly never[] = []
+const noBody = new Uint8Array(0)
+/** Stands for a schedule's job in the check of the limits, which reads only whether it has an idempotency key. */
+const anyRun: NewJob = { tube: '', priority: 0, delayMs: 0, ttrMs: 0, ownId: 'any', body: noBody }
+
+/** Returns the size that a debounce id adds to a batch, including the row of its mark. */
+const debounceBytes = ({ tube, debounceId }: NewJob): number =>
+  debounceId === undefined ? 0 : 2 * (entryBytes + Buffer.byteLength(debounceId)) + Buffer.byteLength(tube)
+
+type Setting = Pick<Columns, 'state' | 'due' | 'optional'>
+
+/** The result of a put. */
+export interface Put {
+  readonly request: PutJobs | PauseTube | SetLimits
+  readonly ids: readonly number[]
+  /** The indexes of the jobs that already existed. */
+  readonly known: readonly number[]
+}
+interface PutInFlight extends Put {
+  readonly newJobs: number
+  readonly newTubes: number
+  readonly newKeys: number
+  readonly bytes: number
+  /** The end offset of the put's batch. The put is committed once the store reaches it. */
+  end: number
+  /** The idempotency keys of the new jobs, see {@link scopedKey}. */
+  readonly keys: readonly string[]
+}
+
+export interface NewJobsOptions extends JobParts {
+  /** The partition's state on every replica. `highestJob` is the highest job id ever assigned. */
+  readonly state: { highestJob: number, pendingFrom: Offset | undefined }
+  readonly limits: () => { readonly pendingRowsMax: number }
+  readonly tubes: () => Tubes<Claim>
+  readonly results: Results
+  readonly receipts: Receipts
+  readonly respond: (put: Put, out: Outbox) => void
+}
+
+export class NewJobs {
+  /** The rows that only remember calls which have changed schedules. */
+  scheduleReceipts = 0
+  readonly #options: NewJobsOptions
+  #ofTurn: PutInFlight[] = []
+  #inFlight: PutInFlight[] = []
+  /** The number of new jobs that the store has not applied yet. */
+  #count = 0
+  /** An upper bound on the number of tubes that the new jobs create which the store has not applied yet. */
+  #tubes = 0
+  /** The same upper bound for fairness keys. */
+  #keys = 0
+  /** The size of all puts that are not committed, including those that wait for another one. */
+  #bytes = 0
+  /** For each idempotency key of a new job in flight, the waiting requests that put the same key. */
+  readonly #waiting = new Map<string, Array<() => void>>()
+
+  constructor (options: NewJobsOptions) {
+    this.#options = options
+  }
+
+  /** Whether new jobs are waiting for the end of the turn. */
+  get isDue (): boolean {
+    return this.#ofTurn.length > 0
+  }
+
+  /**
+   * @param hasSpace  whether the disk has space for new jobs
+   * @param jobs      the request's jobs, or copies of them
+   */
+  put (request: PutJobs, hasSpace: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
+    const { replica, store, entries, confirm, state, respond, responses, receipts } = this.#options
+    const { rows } = store()
+    const bytes = jobs.reduce((sum, job) => sum + job.body.length + debounceBytes(job), 0)
+    if (bytes > putBytesMax) return responses.reject(request, ErrorCode.MESSAGE_TOO_LARGE, out)
+    const newTubes = this.#newTubesOf(jobs)
+    const problem = !hasSpace
+      ? ErrorCode.KAFKA_STORAGE_ERROR
+      : !replica.canAppend
+      ? ErrorCode.NOT_LEADER_OR_FOLLOWER
+      : this.#limitError(jobs, newTubes)
+    const newKeys = this.#newKeysOf(jobs)
+    const excess = this.#excessOf(jobs, newKeys)
+    // A request whose jobs all exist already stores none, so it is not rejected.
+    if (
+      (problem !== ErrorCode.NONE || excess !== undefined) &&
+      jobs.some(job => job.parent === undefined && !this.#exists(job))
+    ) {
+      if (problem !== ErrorCode.NONE) return responses.reject(request, problem, out)
+      return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, excess)
+    }
+    const allBytes = jobs.reduce(
+      (sum, { tube, ownId, trace = '' }) => sum + entryBytes + tube.length + ownId.length + trace.length,
+      bytes
+    )
+    const waiting = this.#waitingFor(jobs, out)
+    if (waiting !== undefined) {
+      // The bodies are borrowed for this turn only, so they must be copied.
+      const own = jobs.map(job => ({ ...job, body: new Uint8Array(job.body) }))
+      this.#bytes += allBytes
+      return waiting(() => {
+        this.#bytes -= allBytes
+        this.put(request, hasSpace, dateMs, out, own)
+      })
+    }
+    if (entries.isFull(allBytes)) this.flush(dateMs, out)
+    const numbers = numberJobs(jobs, rows, state.highestJob)
+    const { ids, known, keys } = numbers
+    const newJobs = this.#write(jobs, numbers, request.retry, dateMs)
+    for (const key of keys) this.#waiting.set(key, [])
+    const put = { request, ids, known, newJobs, newTubes, newKeys, bytes: allBytes, keys, end: 0 }
+    const hasReceipt = request.retry !== undefined && hasSpace && replica.canAppend
+    if (hasReceipt) receipts.write(request, { ids, known })
+    else if (newJobs === 0) return confirm(out, () => respond(put, out))
+    this.#add(put, 1)
+    this.#ofTurn.push(put)
+    out.turnEnd()
+  }
+
+  /** Writes the entries of the new jobs into one batch, so that no flow is stored in part. Returns their number. */
+  #write (jobs: readonly NewJob[], { ids, roots }: JobNumbers, retry: RetryToken | undefined, dateMs: number): number {
+    const { entries, bodies, state, receipts } = this.#options
+    const before = state.highestJob
+    let bytesLeft = putTracesBytesMax
+    for (let index = 0; index < jobs.length; index++) {
+      const id = ids[index]!
+      if (id <= state.highestJob) continue
+      const job = jobs[index]!
+      const { tube, priority, delayMs, ttrMs, ownId, body, parent, debounceId, trace } = job
+      const due = delayMs > 0 ? dateMs + delayMs : atOnce
+      let optional = optionalColumnsOf(job, parent === undefined ? 0 : ids[parent]!, roots?.[index] !== undefined)
+      if (trace !== undefined && this.#storesTrace(bytesLeft -= Buffer.byteLength(trace))) {
+        optional = { ...optional, trace }
+      }
+      state.highestJob = id
+      if (debounceId !== undefined && retry !== undefined && !receipts.markNewest(retry, scopedKey(tube, debounceId))) {
+        this.#writeReplaced(id, job, dateMs)
+        continue
+      }
+      entries.put(
+        id,
+        { due, state: RowState.job, priority, attempts: 0, token: 0, idempotencyKey: ownId, ttrMs, tube, optional },
+        body,
+        dateMs
+      )
+      bodies.keep(id, body)
+    }
+    return state.highestJob - before
+  }
+
+  /** A debounced job that arrives after a newer one is cancelled from the start, so it needs a row only if kept. */
+  #writeReplaced (id: number, { tube, priority, ttrMs, keepMs }: NewJob, dateMs: number): void {
+    const { entries, bodies } = this.#options
+    // The cache would begin a new piece at a gap in its ids.
+    bodies.keep(id, noBody)
+    bodies.forget(id)
+    if (keepMs === undefined) return
+    const done = { due: dateMs + keepMs, state: RowState.done, optional: { keepMs, outcome: StoredOutcome.cancelled } }
+    entries.put(id, { ...done, priority, attempts: 0, token: 0, idempotencyKey: '', ttrMs, tube }, noBody, dateMs)
+  }
+
+  #storesTrace (bytesLeft: number): boolean {
+    const { rows, jobLimits } = this.#options
+    return bytesLeft >= 0 && rows().optional.textMemory('trace') < jobLimits.tracesBytesMax
+  }
+
+  /** Explains why there is no capacity for the jobs' fairness keys or debounce ids, or returns undefined. */
+  #excessOf (jobs: readonly NewJob[], newKeys: number): string | undefined {
+    const { tubes, debounces, jobLimits: { keysMax, debounceIdsMax } } = this.#options
+    if (newKeys > 0 && tubes().keyCount + this.#keys + newKeys > keysMax) {
+      return `at most ${keysMax} keys may have unfinished jobs: let workers catch up, or use fewer keys`
+    }
+    const isFull = debounces().count >= debounceIdsMax &&
+      jobs.some(({ tube, debounceId }) => debounceId !== undefined && !debounces().has(tube, debounceId))
+    return isFull ? `at most ${debounceIdsMax} debounce ids may have unfinished jobs: let workers catch up` : undefined
+  }
+
+  #exists ({ tube, ownId }: NewJob): boolean {
+    return ownId !== '' && this.#options.rows().jobs!.findByKey(tube, ownId) !== -1
+  }
+
+  /** Whether the limits allow one more job with an idempotency key, if it adds no tube and no fairness key. */
+  get hasCapacity (): boolean {
+    return this.#limitError([anyRun], 0) === ErrorCode.NONE
+  }
+
+  /** Whether the limits allow the jobs of a scheduled flow. */
+  hasCapacityFor (jobs: readonly NewJob[]): boolean {
+    const { tubes, jobLimits: { keysMax } } = this.#options
+    const newKeys = this.#newKeysOf(jobs)
+    return this.#limitError(jobs, this.#newTubesOf(jobs)) === ErrorCode.NONE &&
+      (newKeys === 0 || tubes().keyCount + this.#keys + newKeys <= keysMax)
+  }
+
+  /**
+   * Counts the jobs that a schedule puts in a batch of its own, and takes their root's idempotency key.
+   * @returns a function to call once the store has applied that batch, or undefined if the key is taken
+   */
+  admit (tube: string, idempotencyKey: string, count: number): (() => void) | undefined {
+    const key = scopedKey(tube, idempotencyKey)
+    if (this.#waiting.has(key) || this.#options.rows().jobs!.findByKey(tube, idempotencyKey) !== -1) return undefined
+    const waiting: Array<() => void> = []
+    this.#waiting.set(key, waiting)
+    this.#count += count
+    return () => {
+      this.#count -= count
+      this.#waiting.delete(key)
+      for (const again of waiting) again()
+    }
+  }
+
+  /** Returns an upper bound: a new tube is counted again if its jobs are not adjacent in the request. */
+  #newTubesOf (jobs: readonly NewJob[]): number {
+    const table = this.#options.store().rows.jobs!
+    let count = 0
+    for (let i = 0; i < jobs.length; i++) {
+      const { tube } = jobs[i]!
+      if ((i === 0 || tube !== jobs[i - 1]!.tube) && !table.hasTube(tube)) count++
+    }
+    return count
+  }
+
+  #newKeysOf (jobs: readonly NewJob[]): number {
+    const tubes = this.#options.tubes()
+    let keys: Set<string> | undefined
+    for (const job of jobs) {
+      const { tube, key } = job
+      if (key === undefined || tubes.find(tube)?.keys?.has(key) === true || this.#exists(job)) continue
+      ;(keys ??= new Set()).add(scopedKey(tube, key))
+    }
+    return keys?.size ?? 0
+  }
+
+  #limitError (jobs: readonly NewJob[], newTubes: number): number {
+    const { store, limits, results, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
+    const { rows } = store()
+    const { tubeCount, idempotencyKeysBytes } = rows.jobs!
+    const isFull =
+      rows.count - rows.countIn(RowState.receipt) - this.scheduleReceipts - results.expiringCount + this.#count +
+          jobs.length >
+        limits().pendingRowsMax ||
+      (newTubes > 0 && tubeCount + this.#tubes + newTubes > tubesMax) ||
+      (idempotencyKeysBytes >= idempotencyKeysBytesMax && jobs.some(({ ownId }) => ownId !== ''))
+    if (isFull) return ErrorCode.POLICY_VIOLATION
+    return this.#bytes >= putsBytesMax ? ErrorCode.THROTTLING_QUOTA_EXCEEDED : ErrorCode.NONE
+  }
+
+  #add ({ newJobs, newTubes, newKeys, bytes }: PutInFlight, times: 1 | -1): void {
+    this.#count += times * newJobs
+    this.#tubes += times * newTubes
+    this.#keys += times * newKeys
+    this.#bytes += times * bytes
+  }
+
+  /** Adds a tube's pause or limits to this turn's batch. They are stored like a job without a body. */
+  putSetting (id: number, request: PauseTube | SetLimits, setting: Setting, dateMs: number): void {
+    const columns = { priority: 0, attempts: 0, token: 0, idempotencyKey: '', ttrMs: 0, tube: request.tube, ...setting }
+    this.#options.entries.put(id, columns, noBody, dateMs)
+    this.#options.receipts.write(request, wasDone)
+    const counts = { newJobs: 0, newTubes: 0, newKeys: 0, bytes: 0 }
+    this.#ofTurn.push({ request, ids: nothing, known: nothing, ...counts, keys: nothing, end: 0 })
+  }
+
+  /**
+   * If a job with one of these idempotency keys has a log entry in flight, returns a function that registers a callback
+   * for when that entry is applied. Otherwise returns undefined.
+   */
+  #waitingFor (jobs: readonly NewJob[], out: Outbox): ((again: () => void) => void) | undefined {
+    const { busy, store, results } = this.#options
+    // Search from the end: once the last key is free, the earlier ones are free too.
+    for (let i = jobs.length - 1; i >= 0; i--) {
+      const { tube, ownId } = jobs[i]!
+      if (ownId === '') continue
+      const waiting = this.#waiting.get(scopedKey(tube, ownId))
+      if (waiting !== undefined) {
+        return again => {
+          waiting.push(again)
+        }
+      }
+      const row = store().rows.jobs!.findByKey(tube, ownId)
+      // An expired result gives up its key now, rather than at the next sweep.
+      if (row !== -1 && !busy.has(row) && results.isExpired(row)) {
+        results.remove(row)
+        out.turnEnd()
+      }
+      if (busy.has(row)) return again => busy.wait(row, again)
+    }
+    return undefined
+  }
+
+  /** Appends the new jobs, at the end of the turn or when the batch is full. */
+  flush (dateMs: number, out: Outbox): void {
+    if (this.#ofTurn.length === 0) return
+    const { replica, entries, state } = this.#options
+    state.pendingFrom ??= replica.log.logEndOffset
+    const end = entries.flushPuts(state.highestJob, dateMs, out)
+    for (const put of this.#ofTurn) {
+      put.end = end
+      this.#inFlight.push(put)
+    }
+    this.#ofTurn = []
+  }
+
+  /** @param end  the exclusive offset up to which the store has applied the log */
+  advance (end: number, out: Outbox): void {
+    while (this.#inFlight.length > 0 && this.#inFlight[0]!.end <= end) {
+      const put = this.#inFlight.shift()!
+      this.#add(put, -1)
+      this.#options.respond(put, out)
+      const waiting = put.keys.flatMap(key => this.#waiting.get(key)!)
+      for (const key of put.keys) this.#waiting.delete(key)
+      for (const again of waiting) again()
+    }
+  }
+
+  stop (): void {
+    this.#ofTurn = []
+    this.#inFlight = []
+    this.#waiting.clear()
+    this.#count = this.#tubes = this.#keys = 0
+    this.#bytes = 0
+  }
+}

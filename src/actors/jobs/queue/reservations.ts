@@ -1,0 +1,94 @@
+/**
+ * The reserved jobs and their deadlines. Deadlines are kept only in memory, so a new leader gives each reservation its
+ * TTR again, less what the log records as used (inherited-reservations.ts).
+ */
+import { Heap, type HeapItem } from '../../../base/collections/heap.ts'
+import { NumberMap } from '../../../base/collections/number-map.ts'
+
+/**
+ * Why a worker is gone. A job gets its attempt back if the worker never got it (`postponed`), or if the worker's broker
+ * has stopped (`interrupted`).
+ */
+export type Abandonment = 'lost' | 'postponed' | 'interrupted'
+
+export interface Reservation extends HeapItem {
+  readonly row: number
+  readonly token: number
+  abandoned: Abandonment | undefined
+}
+
+const none: readonly Reservation[] = []
+
+export class Reservations {
+  readonly #byRow = new NumberMap<Reservation>()
+  readonly #byToken = new NumberMap<Reservation[]>()
+  /** The reservations ordered by deadline, in monotonic milliseconds. */
+  readonly #deadlines = new Heap<Reservation>()
+
+  get count (): number {
+    return this.#byRow.size
+  }
+  get next (): Reservation | undefined {
+    return this.#deadlines.first
+  }
+
+  /** Returns all reservations, earliest deadline first. */
+  inOrder (): Iterable<Reservation> {
+    return this.#deadlines.inOrder()
+  }
+
+  of (row: number): Reservation | undefined {
+    return this.#byRow.get(row)
+  }
+
+  /** Returns the reservations of one claim. */
+  with (token: number): readonly Reservation[] {
+    return this.#byToken.get(token) ?? none
+  }
+
+  /** Records a reservation. An existing reservation with the same token keeps its deadline. */
+  set (row: number, id: number, token: number, deadlineMs: number): void {
+    const known = this.#byRow.get(row)
+    if (known?.token === token) return
+    if (known !== undefined) this.end(row)
+    const reservation: Reservation = { id, rank: deadlineMs, place: 0, row, token, abandoned: undefined }
+    this.#byRow.set(row, reservation)
+    const same = this.#byToken.get(token)
+    if (same === undefined) this.#byToken.set(token, [reservation])
+    else same.push(reservation)
+    this.#deadlines.add(reservation)
+  }
+
+  extend (reservation: Reservation, deadlineMs: number): void {
+    this.#deadlines.remove(reservation)
+    reservation.rank = deadlineMs
+    this.#deadlines.add(reservation)
+  }
+
+  /** Expires the reservations of a claim immediately. */
+  abandon (token: number, how: Abandonment): void {
+    for (const reservation of this.with(token)) {
+      if ((reservation.abandoned ?? 'lost') === 'lost') reservation.abandoned = how
+      this.extend(reservation, -Infinity)
+    }
+  }
+
+  /** Gives each job of a claim its full TTR from now, because the worker is about to receive the jobs. */
+  restart (token: number, deadlineOf: (row: number) => number): void {
+    for (const reservation of this.with(token)) {
+      const deadlineMs = deadlineOf(reservation.row)
+      reservation.abandoned = undefined
+      if (reservation.rank < deadlineMs) this.extend(reservation, deadlineMs)
+    }
+  }
+
+  end (row: number): void {
+    const reservation = this.#byRow.get(row)
+    if (reservation === undefined) return
+    this.#byRow.delete(row)
+    this.#deadlines.remove(reservation)
+    const same = this.#byToken.get(reservation.token)!
+    if (same.length === 1) this.#byToken.delete(reservation.token)
+    else same.splice(same.indexOf(reservation), 1)
+  }
+}

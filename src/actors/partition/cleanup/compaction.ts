@@ -1,0 +1,213 @@
+/**
+ * Drives the compaction of a partition's log. The leader writes into the log how far to compact, and every replica
+ * rewrites its own segments once that entry is committed. See docs/internals/compaction.md.
+ *
+ * ```
+ *  leader          dirty enough, or tombstones old enough -> compaction entry
+ *  every replica   entry committed -> close the segment that holds cleanTo -> save a snapshot -> round -> ageing
+ * ```
+ * A replica acts on a committed entry whatever its own topic settings say, because they may be stale.
+ * {@link Maintenance} gives this class its turns, so it has no timer of its own.
+ */
+import type { Offset } from '../../../base/ids.ts'
+import type { Log, LogEvent } from '../../../log/log.ts'
+import type { RoundOutcome } from '../../../log/compaction/round.ts'
+import { compactionBatch } from '../../../record/control-record.ts'
+import { isCleanUpTo } from '../../../replica/editions.ts'
+import type { Replica } from '../../../replica/replica.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import { CompactionBounds } from './compaction-bounds.ts'
+import { type CompactionEntries, noEntry } from './compaction-entries.ts'
+import type { PartitionConfig } from '../messages.ts'
+import type { PartitionState } from '../partition-state.ts'
+
+export interface CompactionMetrics {
+  /** Reports a compaction round that has ended. */
+  compacted(outcome: RoundOutcome): void
+}
+
+export interface CompactionOptions {
+  readonly replica: Replica
+  readonly state: PartitionState
+  readonly pending: { readonly floorBytes: number }
+  readonly metrics: CompactionMetrics
+  readonly limits: () => PartitionConfig
+  /** Returns whether the topic's settings are known to be current, which they are not just after a start. */
+  readonly hasCurrentSettings: () => boolean
+  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
+  readonly wallMs: (now: number) => number
+}
+
+export interface CompactionStatus {
+  /** See {@link CompactionBounds.dirtyShare}. */
+  readonly dirtyShare: number
+  /** The number of tombstones in the compacted part of the log. */
+  readonly tombstones: number
+  /** Whether this replica leads and could remove tombstones or markers, but waits for a replica that is behind. */
+  readonly awaitsMember: boolean
+}
+
+export class Compaction {
+  readonly #options: CompactionOptions
+  readonly #replica: Replica
+  readonly #log: Log
+  readonly #entries: CompactionEntries
+  readonly #bounds: CompactionBounds
+  /** Whether the last compaction pass ended early. If so, the next pass waits for the periodic retention check. */
+  #hasFailed = false
+  /** Whether the last retention check started no round, because a snapshot was about to be saved. */
+  #hasDeferred = false
+
+  constructor (options: CompactionOptions) {
+    const { replica, state } = this.#options = options
+    this.#replica = replica
+    this.#log = replica.log
+    this.#entries = state.compactions
+    this.#bounds = new CompactionBounds(replica, state)
+  }
+
+  /** Whether the topic is compacted, or the log has an entry from a time when it was. */
+  get isActive (): boolean {
+    return this.#options.limits().compaction.isEnabled || this.#entries.last !== noEntry
+  }
+
+  /** Undefined unless the topic is compacted. */
+  get status (): CompactionStatus | undefined {
+    if (!this.#options.limits().compaction.isEnabled) return undefined
+    const bounds = this.#bounds
+    return {
+      dirtyShare: bounds.dirtyShare(),
+      tombstones: this.#log.compaction.cleaned.tombstones,
+      awaitsMember: this.#replica.role === 'leader' && bounds.wantedPurgeTo() > bounds.nextPurgeTo()
+    }
+  }
+
+  /**
+   * Whether a snapshot must be saved before the committed compaction entry is carried out. Compaction rewrites only the
+   * segments that a snapshot covers, and removes only the markers below the older of the two retained snapshots.
+   */
+  get needsSnapshot (): boolean {
+    const { committed } = this.#entries
+    if (committed === noEntry) return false
+    return this.#log.snapshotOffset < Math.max(committed.offset + 1, this.#roundEnd ?? 0)
+  }
+
+  /** Whether a round is about to start, so that {@link step} should be called again soon. */
+  get isPreparing (): boolean {
+    const { committed } = this.#entries
+    if (committed === noEntry || this.#hasFailed || this.#log.compaction.isRunning) return false
+    return this.needsSnapshot || !isCleanUpTo(this.#log, committed.cleanTo) || this.#hasWork
+  }
+
+  /** Whether an entry, a snapshot or a round is in flight. */
+  get isWorking (): boolean {
+    return this.#log.compaction.isRunning || this.#entries.last !== this.#entries.committed || this.needsSnapshot
+  }
+
+  /**
+   * Starts the compaction work that need not wait for the periodic retention check. Each pass rereads the whole
+   * compacted part of the log, so a pass starts only if it can get as far as `cleanTo`. The leader writes a new
+   * compaction entry only after it has compacted its own log up to the committed one.
+   */
+  step (out: Outbox, now: number): void {
+    if (!this.isActive) return
+    const { cleanTo } = this.#entries.committed
+    if (this.#log.closedEnd < cleanTo) this.#closeSegment(out)
+    else if (!this.#hasFailed && !this.needsSnapshot && this.#bounds.limit() >= this.#roundEnd!) this.#startRound(out)
+    if (isCleanUpTo(this.#log, cleanTo)) this.#writeEntry(out, now)
+  }
+
+  /**
+   * Starts all possible compaction work, at the periodic retention check. Unlike {@link step}, it also retries a failed
+   * pass, and starts a pass that cannot get as far as `cleanTo`.
+   */
+  check (out: Outbox, now: number): void {
+    if (!this.isActive) return
+    this.#hasFailed = false
+    this.#age(out, now)
+    if (this.#log.closedEnd < this.#entries.committed.cleanTo) this.#closeSegment(out)
+    // A pass is put off for a snapshot by one check at most, because each new compaction entry needs a new snapshot.
+    this.#hasDeferred = this.needsSnapshot && !this.#hasDeferred
+    if (!this.#hasDeferred) this.#startRound(out)
+    // Followers load the segments' timestamps too, because they need them to report their dirty ratio.
+    if (this.#log.compaction.loadTimes(out)) this.#writeEntry(out, now)
+  }
+
+  /** Handles an event of the log. */
+  handle (event: LogEvent, out: Outbox, now: number): void {
+    const { compaction } = this.#log
+    switch (event) {
+      case 'swapped': {
+        const { base, end, hasAborted } = compaction.swapped!
+        if (!hasAborted) this.#options.state.transactions?.unfiled(base, end)
+        break
+      }
+      case 'round-ended': {
+        const outcome = compaction.outcome!
+        this.#options.metrics.compacted(outcome)
+        this.#hasFailed = outcome.state !== 'done'
+        if (outcome.state === 'done' && outcome.isPartial) this.#startRound(out)
+        break
+      }
+      case 'times-loaded':
+        this.step(out, now)
+    }
+  }
+
+  /**
+   * The first segment boundary at or above the committed `cleanTo`; undefined if `cleanTo` is in the active segment.
+   */
+  get #roundEnd (): number | undefined {
+    const { cleanTo } = this.#entries.committed
+    return this.#log.segments.find(({ base }) => base >= cleanTo)?.base
+  }
+
+  get #hasWork (): boolean {
+    return this.#log.compaction.hasWork(this.#range)
+  }
+
+  get #range (): { readonly cleanTo: Offset, readonly limit: number, readonly purgeBelow: number } {
+    const cleanTo = this.#entries.committed.cleanTo as Offset
+    return { cleanTo, limit: this.#bounds.limit(), purgeBelow: this.#bounds.purgeBelow() }
+  }
+
+  /**
+   * Rolls the active segment so that it can be compacted. Replicas roll independently, so the `cleanTo` that the leader
+   * chose may lie in a follower's active segment.
+   */
+  #closeSegment (out: Outbox): void {
+    const isEnded = this.#roundEnd !== undefined && this.#log.segments.at(-1)!.size > 0
+    if (!isEnded) this.#log.endSegment(out)
+  }
+
+  #startRound (out: Outbox): void {
+    if (this.#entries.committed === noEntry || !this.#hasWork) return
+    const { state: { producers, transactions }, pending, limits } = this.#options
+    this.#log.compaction.start({
+      ...this.#range,
+      filed: transactions?.filedRanges ?? [],
+      producers: producers.keptOffsets(transactions?.settledEnd ?? 0),
+      expires: limits().compaction.deletes,
+      freeBytesMin: pending.floorBytes
+    }, out)
+  }
+
+  #age (out: Outbox, now: number): void {
+    const { hasCurrentSettings, wallMs, limits } = this.#options
+    if (!hasCurrentSettings()) return
+    const ageing = this.#bounds.aged(wallMs(now), limits().compaction.deleteRetentionMs)
+    if (ageing !== undefined) this.#log.compaction.save(ageing, out)
+  }
+
+  #writeEntry (out: Outbox, now: number): void {
+    const { hasCurrentSettings, wallMs, limits } = this.#options
+    const { last, committed } = this.#entries
+    const config = limits().compaction
+    if (!config.isEnabled || !hasCurrentSettings() || !this.#replica.canAppend || last !== committed) return
+    if (!this.#log.compaction.loadTimes(out)) return
+    const entry = { cleanTo: this.#bounds.nextCleanTo(config, wallMs(now)), purgeTo: this.#bounds.nextPurgeTo() }
+    if (entry.cleanTo === last.cleanTo && entry.purgeTo === last.purgeTo) return
+    this.#entries.add(this.#replica.append(compactionBatch(entry), out) - 1, entry)
+    this.#log.syncAppended()
+  }
+}

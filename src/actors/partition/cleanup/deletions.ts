@@ -1,0 +1,149 @@
+/**
+ * Handles DeleteRecords, from request to reply. The new log start offset is written to the log as a control batch, so
+ * that it reaches all replicas. Each replica moves its own start when that batch is committed. The reply waits until
+ * the leader's start has moved durably.
+ *
+ * The new start is the end of the last deleted message. A consumer that stands there stays in range, and the control
+ * batch itself is no reason for a further deletion.
+ */
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Offset } from '../../../base/ids.ts'
+import type { Message } from '../../../base/effect.ts'
+import { logStartBatch } from '../../../record/control-record.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { Replica } from '../../../replica/replica.ts'
+import type { ClientOffsets } from '../reading/client-offsets.ts'
+import type { LogStarts } from './log-starts.ts'
+import type { CompactionConfig, DeleteRecords, RecordsDeleted } from '../messages.ts'
+
+/** The maximum number of deletions that wait for their commit or for the disk. */
+const deletionsMax = 1000
+
+interface Deletion {
+  readonly request: DeleteRecords
+  /** The new start; Infinity while the log is searched for it. */
+  target: number
+}
+
+export interface TargetFound extends Message {
+  readonly kind: 'deletion-target-found'
+  readonly deletion: Deletion
+  /** Undefined if the log could not be read. */
+  readonly target: Offset | undefined
+}
+
+export class Deletions {
+  readonly #replica: Replica
+  readonly #starts: LogStarts
+  readonly #offsets: ClientOffsets
+  #waiting: Deletion[] = []
+  /** The log start offset that this replica chose without a control batch, while it was the only replica. */
+  #localStart = 0 as Offset
+
+  constructor (replica: Replica, starts: LogStarts, offsets: ClientOffsets) {
+    this.#replica = replica
+    this.#starts = starts
+    this.#offsets = offsets
+  }
+
+  get isWaiting (): boolean {
+    return this.#waiting.length > 0
+  }
+
+  /** Handles a request at the leader. A non-zero `errorCode` rejects it. */
+  request (request: DeleteRecords, errorCode: number, policy: CompactionConfig, out: Outbox): void {
+    const { log, highWatermark, established } = this.#replica
+    const target = (request.offset === -1 ? highWatermark : request.offset) as Offset
+    let problem = errorCode
+    if (problem === ErrorCode.NONE && policy.isEnabled && !policy.deletes) problem = ErrorCode.POLICY_VIOLATION
+    // A new leader may not know yet how far its predecessor committed.
+    if (problem === ErrorCode.NONE && target > highWatermark && !established) problem = ErrorCode.OFFSET_NOT_AVAILABLE
+    if (problem === ErrorCode.NONE && (target < 0 || target > highWatermark)) problem = ErrorCode.OFFSET_OUT_OF_RANGE
+    if (problem === ErrorCode.NONE && this.#waiting.length >= deletionsMax) problem = ErrorCode.NOT_ENOUGH_REPLICAS
+    if (problem !== ErrorCode.NONE) return this.#respond(request, problem, out)
+    const deletion = { request, target: Infinity }
+    this.#waiting.push(deletion)
+    const known = this.#offsets.excludesHidden ? log.knownVisibleEnd(target) : target
+    if (known !== undefined) return this.#begin(deletion, known, out)
+    out.effect({
+      run: post => {
+        const found = (target?: Offset): void => post<TargetFound>({ kind: 'deletion-target-found', deletion, target })
+        log.findVisibleEnd(target).then(found, () => found())
+      }
+    })
+  }
+
+  /** Continues a request after the search for its target. A non-zero `errorCode` rejects it. */
+  found ({ deletion, target }: TargetFound, errorCode: number, out: Outbox): void {
+    const index = this.#waiting.indexOf(deletion)
+    // The request has failed already if this replica was deposed meanwhile.
+    if (index < 0) return
+    if (errorCode === ErrorCode.NONE && target !== undefined) return this.#begin(deletion, target, out)
+    this.#waiting.splice(index, 1)
+    this.#respond(deletion.request, target === undefined ? ErrorCode.KAFKA_STORAGE_ERROR : errorCode, out)
+  }
+
+  #begin (deletion: Deletion, target: Offset, out: Outbox): void {
+    deletion.target = target
+    // A sole replica needs no control batch.
+    if (this.#replica.isAlone) this.#localStart = Math.max(this.#localStart, target) as Offset
+    else if (target > Math.max(this.#replica.log.logStartOffset, this.#localStart, this.#starts.last)) {
+      this.#append(target, out)
+    }
+    this.move(out)
+  }
+
+  /**
+   * Moves the log start and replies to finished deletions. Call it whenever the high watermark, the log start or the
+   * Raft configuration may have changed.
+   */
+  move (out: Outbox): void {
+    const { log, highWatermark, state } = this.#replica
+    this.#starts.commit(highWatermark)
+    const start = Math.max(this.#localStart, this.#starts.committed) as Offset
+    // Hidden batches after the last deleted message must not keep files on the disk, since no request can name them.
+    const hiddenEnd = start === 0 ? 0 : log.skipHidden(start)
+    if (hiddenEnd > log.wantedStartOffset) {
+      // The only batch that holds the Raft configuration must not be deleted before a snapshot holds it too.
+      const limit = Math.min(log.highWatermark, state.neededFrom(log.snapshotOffset))
+      const fileStart = log.segments.findLast(({ base }) => base <= Math.min(limit, hiddenEnd))?.base ?? 0
+      const wanted = Math.max(start, fileStart) as Offset
+      if (wanted > log.wantedStartOffset && wanted <= limit) log.deleteBefore(wanted, out)
+    }
+    if (this.#waiting.length > 0) this.#respondDone(out)
+  }
+
+  /**
+   * Leader only: replicates the start if the log's files still hold messages below it, because a new replica copies
+   * whole files and must not expose those messages. That is so after a deletion by a sole replica, and when retention
+   * passes segments that are kept for pending messages. Otherwise each replica applies retention by itself.
+   */
+  share (out: Outbox): void {
+    const replica = this.#replica
+    const { visibleStart } = this.#offsets
+    const isShared = visibleStart <= Math.max(replica.log.firstOffset, this.#starts.last)
+    if (!isShared && replica.canAppend && !replica.isAlone) this.#append(visibleStart, out)
+  }
+
+  /** Fails the waiting requests when this replica stops leading. Their outcome is unknown. */
+  fail (out: Outbox): void {
+    for (const { request } of this.#waiting.splice(0)) this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+  }
+
+  #append (start: Offset, out: Outbox): void {
+    this.#starts.add(this.#replica.append(logStartBatch(start), out) - 1, start)
+  }
+
+  #respondDone (out: Outbox): void {
+    const { logStartOffset } = this.#replica.log
+    const done = this.#waiting.filter(({ target }) => target <= logStartOffset)
+    if (done.length === 0) return
+    this.#waiting = this.#waiting.filter(({ target }) => target > logStartOffset)
+    for (const { request } of done) this.#respond(request, ErrorCode.NONE, out)
+  }
+
+  #respond ({ replyTo, correlation }: DeleteRecords, errorCode: number, out: Outbox): void {
+    const logStartOffset = errorCode === ErrorCode.NONE ? this.#offsets.reportedStart : -1
+    out.tell<RecordsDeleted>(replyTo, { kind: 'records-deleted', correlation, errorCode, logStartOffset })
+  }
+}

@@ -1,0 +1,78 @@
+/**
+ * Handles fetches and requests for the end of an epoch. The reply is sent immediately, when there is something to read,
+ * or when leadership is confirmed.
+ */
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { ConfirmedRejections } from '../writing/confirmed-rejections.ts'
+import { FetchWaiters } from './fetch-waiters.ts'
+import type { EpochEnd, Fetch, ListOffset, Unwatch } from '../messages.ts'
+import type { Reads } from './reads.ts'
+
+/** The maximum number of fetches that wait at one partition, per isolation level. */
+const fetchWaitersMax = 10_000
+
+export class Fetches {
+  readonly #reads: Reads
+  readonly #rejections: ConfirmedRejections
+  readonly #watching = new FetchWaiters(fetchWaitersMax)
+  /** The read-committed fetches. Writes of an open transaction do not wake them. */
+  readonly #watchingStable = new FetchWaiters(fetchWaitersMax)
+
+  constructor (reads: Reads, rejections: ConfirmedRejections) {
+    this.#reads = reads
+    this.#rejections = rejections
+  }
+
+  receive (fetch: Fetch, out: Outbox): void {
+    if (fetch.beyond >= 0 && this.#maybeWatch(fetch)) return
+    if (this.#reads.isBeyond(fetch)) this.#rejections.reject(fetch, out)
+    else this.#reads.respondToFetch(fetch, out)
+  }
+
+  /** Returns true if the fetch now waits for records. */
+  #maybeWatch (fetch: Fetch): boolean {
+    const committedOnly = fetch.committedOnly === true
+    const end = committedOnly ? this.#reads.visibleLastStableOffset : this.#reads.visibleEnd
+    const watching = committedOnly ? this.#watchingStable : this.#watching
+    return end <= fetch.beyond && this.#reads.fetchProblem(fetch) === ErrorCode.NONE && watching.add(fetch)
+  }
+
+  epochEnd (request: EpochEnd, out: Outbox): void {
+    if (this.#reads.isFutureEpoch(request)) this.#rejections.reject(request, out)
+    else this.#reads.epochEnd(request, out)
+  }
+
+  listOffset (request: ListOffset, out: Outbox): void {
+    if (request.confirmsLeader === true) this.#rejections.reject(request, out)
+    else this.#reads.listOffset(request, out)
+  }
+
+  unwatch ({ replyTo, correlation }: Unwatch): void {
+    this.#watching.remove(replyTo, correlation)
+    this.#watchingStable.remove(replyTo, correlation)
+    this.#rejections.remove(replyTo, correlation)
+  }
+
+  /** Wakes waiting fetches after the high watermark or the durable end offset may have moved. */
+  advanced (out: Outbox): void {
+    if (this.#watching.count + this.#watchingStable.count === 0) return
+    for (const fetch of this.#watching.take(this.#reads.visibleEnd)) this.#reads.respondToFetch(fetch, out)
+    for (const fetch of this.#watchingStable.take(this.#reads.visibleLastStableOffset)) {
+      this.#reads.respondToFetch(fetch, out)
+    }
+  }
+
+  deposed (out: Outbox): void {
+    for (const fetch of [...this.#watching.takeAll(), ...this.#watchingStable.takeAll()]) {
+      this.#reads.respondToFetch(fetch, out)
+    }
+  }
+
+  /** @param confirmed  leadership is confirmed, so the requested offset or epoch does not exist */
+  respondRejected (rejected: Fetch | EpochEnd | ListOffset, confirmed: boolean, out: Outbox): void {
+    if (rejected.kind === 'fetch') this.#reads.respondToFetch(rejected, out, confirmed)
+    else if (rejected.kind === 'list-offset') this.#reads.listOffset(rejected, out, !confirmed)
+    else this.#reads.epochEnd(rejected, out, confirmed)
+  }
+}

@@ -1,0 +1,240 @@
+/** Serves a replica's read requests: the location of records, the offset for a timestamp, and the end of an epoch. */
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { Offset, Term } from '../../../base/ids.ts'
+import { planFiller, type ReadPlan } from '../../../log/reading/read-plan.ts'
+import type { TimestampPlan } from '../../../log/reading/timestamp-search.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { Replica } from '../../../replica/replica.ts'
+import type { ClientOffsets } from './client-offsets.ts'
+import {
+  offsetQuery,
+  type EpochEnd,
+  type Fetch,
+  type ListOffset,
+  type Fetched,
+  type ListedOffset,
+  type EpochEnded
+} from '../messages.ts'
+import type { PartitionState } from '../partition-state.ts'
+
+/** The maximum number of aborted ranges in one read plan. The plan ends where the next range begins. */
+const abortedRangesMax = 1000
+
+export class Reads {
+  readonly #replica: Replica
+  readonly #state: PartitionState
+  readonly #offsets: ClientOffsets
+
+  constructor (replica: Replica, state: PartitionState, offsets: ClientOffsets) {
+    this.#replica = replica
+    this.#state = state
+    this.#offsets = offsets
+  }
+
+  /** The offset after the last readable batch that clients can see. Only the broker's internal batches follow it. */
+  get visibleEnd (): Offset {
+    return this.#offsets.visibleEnd(this.#offsets.readableEnd)
+  }
+
+  /**
+   * Like {@link visibleEnd}, for read-committed consumers. Aborted records also wake a fetch, because the response
+   * advances the consumer past them.
+   */
+  get visibleLastStableOffset (): Offset {
+    const offsets = this.#offsets
+    return offsets.visibleEnd(offsets.stableEnd(offsets.readableEnd))
+  }
+
+  get size (): { readonly bytes: number, readonly lag: number } {
+    const { log, highWatermark } = this.#replica
+    return { bytes: log.bytes, lag: Math.max(0, highWatermark - log.logEndOffset) }
+  }
+
+  /**
+   * Returns the error code for a leader-only request, or 0 if this replica can serve it.
+   * @param clientEpoch  the client's current leader epoch, or -1 for none
+   */
+  leaderProblem (clientEpoch: number): number {
+    return this.#replica.readable ? this.#epochProblem(clientEpoch) : ErrorCode.NOT_LEADER_OR_FOLLOWER
+  }
+
+  #epochProblem (clientEpoch: number): number {
+    const { term } = this.#replica
+    if (clientEpoch === -1 || clientEpoch === term) return ErrorCode.NONE
+    return clientEpoch < term ? ErrorCode.FENCED_LEADER_EPOCH : ErrorCode.UNKNOWN_LEADER_EPOCH
+  }
+
+  /**
+   * Returns the error code for a fetch, or 0 if this replica can serve it. A follower can if the client allows that,
+   * and once it knows what its leader has committed.
+   *
+   * @param confirmed  a majority has confirmed this replica's leadership since the fetch arrived
+   */
+  fetchProblem ({ leaderEpoch, lastFetchedEpoch = -1, replicaOk }: Fetch, confirmed = false): number {
+    const { readable, role, leader, established, term } = this.#replica
+    // The client has read either from a newer leader that this replica has not heard of, or from another log with the
+    // same name.
+    if (lastFetchedEpoch > term) return confirmed ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.UNKNOWN_LEADER_EPOCH
+    if (readable) return this.#epochProblem(leaderEpoch)
+    if (replicaOk !== true || role !== 'follower' || leader === 0 || !established) {
+      return ErrorCode.NOT_LEADER_OR_FOLLOWER
+    }
+    return this.#epochProblem(leaderEpoch)
+  }
+
+  /** Returns whether this replica leads and the fetch is beyond the log's end offset or latest epoch. */
+  isBeyond (fetch: Fetch): boolean {
+    const { readable, log, term } = this.#replica
+    if ((fetch.lastFetchedEpoch ?? -1) > term) return this.leaderProblem(fetch.leaderEpoch) === ErrorCode.NONE
+    return fetch.offset > log.logEndOffset && readable && this.fetchProblem(fetch) === ErrorCode.NONE &&
+      this.#diverging(fetch) === null
+  }
+
+  /**
+   * @param confirmed  this replica is the only one, or a majority has confirmed its leadership since the fetch arrived
+   */
+  respondToFetch (fetch: Fetch, out: Outbox, confirmed = false): void {
+    const { log, readable } = this.#replica
+    const { replyTo, correlation, offset } = fetch
+    const { readableEnd, visibleStart, reportedStart } = this.#offsets
+    const stableEnd = this.#offsets.stableEnd(readableEnd)
+    const highWatermark = this.#endFor(offset, readableEnd)
+    const lastStableOffset = stableEnd === readableEnd ? highWatermark : this.#endFor(offset, stableEnd)
+    let errorCode = this.fetchProblem(fetch, confirmed)
+    const diverging = errorCode === ErrorCode.NONE ? this.#diverging(fetch) : null
+    // OFFSET_OUT_OF_RANGE makes clients reset their position. A follower or an unconfirmed leader may be behind the
+    // client, so it returns an empty response instead.
+    const beyond = readable && offset > log.logEndOffset && confirmed
+    const outside = offset < visibleStart || beyond
+    // A follower may have removed records that other replicas still have. Only the leader reports them as out of range,
+    // because some clients would reset their position at once.
+    if (errorCode === ErrorCode.NONE && diverging === null && outside) {
+      errorCode = readable ? ErrorCode.OFFSET_OUT_OF_RANGE : ErrorCode.NOT_LEADER_OR_FOLLOWER
+    }
+    // Nothing above the high watermark is served, even while a new leader is still establishing it.
+    const end = fetch.committedOnly === true ? lastStableOffset : highWatermark
+    const plan = errorCode === ErrorCode.NONE && diverging === null && offset < end
+      ? this.#plan(fetch, end) ?? null
+      : null
+    out.tell<Fetched>(replyTo, {
+      kind: 'fetched',
+      correlation,
+      errorCode,
+      highWatermark,
+      lastStableOffset,
+      logStartOffset: reportedStart,
+      plan,
+      diverging
+    })
+  }
+
+  /**
+   * Returns the end that a client at `position` is told. A position in the hidden run before `end` is at the end too,
+   * and clients test for that by equality.
+   */
+  #endFor (position: number, end: Offset): Offset {
+    const reported = this.#offsets.reportedEnd(end)
+    return position > reported && position <= end ? position as Offset : reported
+  }
+
+  #plan ({ offset: position, bytesMax, committedOnly, passed }: Fetch, end: Offset): ReadPlan | undefined {
+    const { log } = this.#replica
+    // The log may have been reopened with a loss since the read, so that other batches have those offsets now.
+    const hasPassed = passed !== undefined && log.termAt(passed.end - 1 as Offset) === passed.term
+    if (hasPassed) log.noteHidden(passed.hiddenFrom, passed.end)
+    const offset = log.skipHidden(Math.max(hasPassed ? passed.end : position, this.#offsets.logStart))
+    if (offset >= end) return this.#offsets.excludesHidden ? undefined : planFiller(position as Offset, end, log)
+    const { transactions } = this.#state
+    if (committedOnly !== true || transactions === undefined) return log.read(offset, bytesMax, end)
+    const aborted = transactions.abortedIn(offset, end, abortedRangesMax)
+    return log.read(offset, bytesMax, aborted.end as Offset, aborted.ranges)
+  }
+
+  /**
+   * Detects that the client has records which are not in this log, because it read them from a leader that lost them
+   * before they were committed.
+   */
+  #diverging ({ offset, lastFetchedEpoch = -1 }: Fetch): { readonly epoch: number, readonly endOffset: number } | null {
+    if (lastFetchedEpoch < 0) return null
+    const { log, readable, term } = this.#replica
+    // A leader never loses entries of its own term. A sole replica has no entry of its term until a client writes.
+    if (readable && lastFetchedEpoch === term && log.lastTerm < term) return null
+    // A follower may just be behind the client. It can detect divergence only once its log has a later term.
+    if (!readable && log.lastTerm <= lastFetchedEpoch) return null
+    const end = log.epochEndOffset(lastFetchedEpoch as Term)
+    if (end === undefined) return null // retention has removed that epoch
+    return end.term < lastFetchedEpoch || end.endOffset < offset ? { epoch: end.term, endOffset: end.endOffset } : null
+  }
+
+  /** @param isInDoubt  the request asked for a confirmation of leadership, and there was none */
+  listOffset (request: ListOffset, out: Outbox, isInDoubt = false): void {
+    const { replyTo, correlation, timestamp, leaderEpoch, committedOnly, visibleOnly } = request
+    const { log, term, highWatermark, established } = this.#replica
+    const offsets = this.#offsets
+    // The epoch is that of the next batch that a client at `offset` can receive, or an earlier one.
+    const respond = (errorCode: number, offset: number, plan: TimestampPlan | null = null): void => {
+      const next = log.skipHidden(Math.max(offset, offsets.logStart))
+      const epoch = offset >= 0 ? Math.max(0, next < log.logEndOffset ? log.termAt(next) ?? 0 : term) : -1
+      out.tell<ListedOffset>(replyTo, {
+        kind: 'listed-offset',
+        correlation,
+        errorCode,
+        offset,
+        leaderEpoch: epoch,
+        plan
+      })
+    }
+    const errorCode = this.leaderProblem(leaderEpoch)
+    if (errorCode !== ErrorCode.NONE) return respond(errorCode, -1)
+    switch (timestamp) {
+      case offsetQuery.earliest:
+      case offsetQuery.earliestLocal:
+        return respond(ErrorCode.NONE, offsets.reportedStart)
+      case offsetQuery.latestTiered:
+        return respond(ErrorCode.NONE, -1)
+      default:
+    }
+    // A new leader's high watermark may be lower than one that its predecessor reported, so the requested offset may
+    // lie above it.
+    if (!established || isInDoubt) return respond(ErrorCode.OFFSET_NOT_AVAILABLE, -1)
+    const logEnd = committedOnly === true ? offsets.stableEnd(highWatermark) : highWatermark
+    const end = visibleOnly === true ? offsets.visibleEnd(logEnd) : offsets.reportedEnd(logEnd)
+    if (timestamp === offsetQuery.latest) return respond(ErrorCode.NONE, end)
+    respond(ErrorCode.NONE, -1, log.timestampPlan(timestamp === offsetQuery.maxTimestamp ? Infinity : timestamp, end))
+  }
+
+  /** Returns whether this replica leads and the request is for an epoch above its term. */
+  isFutureEpoch ({ leaderEpoch, currentLeaderEpoch }: EpochEnd): boolean {
+    return leaderEpoch > this.#replica.term && this.leaderProblem(currentLeaderEpoch) === ErrorCode.NONE
+  }
+
+  /**
+   * Replies with the end offset of an epoch. A future epoch has none, and that reply makes clients reset their
+   * position. It is therefore sent only once it is certain that no newer leader exists.
+   *
+   * @param confirmed  this replica is the only one, or a majority has confirmed its leadership since the request
+   *   arrived
+   */
+  epochEnd (request: EpochEnd, out: Outbox, confirmed = false): void {
+    const { replyTo, correlation, leaderEpoch, currentLeaderEpoch } = request
+    const { log, term } = this.#replica
+    const errorCode = this.isFutureEpoch(request) && !confirmed
+      ? ErrorCode.UNKNOWN_LEADER_EPOCH
+      : this.leaderProblem(currentLeaderEpoch)
+    let end = { term: -1, endOffset: -1 }
+    if (errorCode === ErrorCode.NONE && leaderEpoch >= 0 && leaderEpoch <= term) {
+      // An epoch older than all retained ones ends at the log start offset, so a client that has read that far
+      // continues.
+      end = leaderEpoch === term
+        ? { term, endOffset: log.logEndOffset }
+        : log.epochEndOffset(leaderEpoch as Term) ?? { term: leaderEpoch, endOffset: this.#offsets.logStart }
+    }
+    out.tell<EpochEnded>(replyTo, {
+      kind: 'epoch-ended',
+      correlation,
+      errorCode,
+      leaderEpoch: end.term,
+      endOffset: end.endOffset
+    })
+  }
+}

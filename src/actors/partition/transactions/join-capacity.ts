@@ -1,0 +1,57 @@
+/**
+ * The memory for the batches that wait for their transaction coordinator, across all partitions of a thread. It is
+ * limited, so that an unavailable coordinator cannot stall other producers. Its buffers are reused, because allocating
+ * one for each transaction and partition makes V8 run full garbage collections all the time.
+ */
+import { copyBytes } from '../../../base/copy-bytes.ts'
+
+const countMax = 1000
+/** The base-2 logarithm of the smallest buffer's size. */
+const sizeClassMin = 10
+
+const sizeClassOf = (bytes: number): number => Math.max(sizeClassMin, 32 - Math.clz32(bytes - 1))
+
+export class JoinCapacity {
+  readonly #bytesMax: number
+  #bytes = 0
+  #count = 0
+  /** The released buffers by size class. Together they have at most `bytesMax` bytes. */
+  #spares: ArrayBuffer[][] = []
+  #spareBytes = 0
+
+  constructor (bytesMax: number) {
+    this.#bytesMax = bytesMax
+  }
+
+  /**
+   * Returns a copy of the batch that is valid until {@link release}, or undefined if there is no capacity. A single
+   * batch may always wait, whatever its size.
+   */
+  take (batch: Uint8Array): Uint8Array | undefined {
+    const bytes = batch.length
+    if (this.#count > 0 && (this.#count >= countMax || this.#bytes + bytes > this.#bytesMax)) return undefined
+    this.#count++
+    this.#bytes += bytes
+    const sizeClass = sizeClassOf(bytes)
+    const spare = this.#spares[sizeClass]?.pop()
+    if (spare !== undefined) this.#spareBytes -= spare.byteLength
+    const copy = new Uint8Array(spare ?? new ArrayBuffer(2 ** sizeClass), 0, bytes)
+    copyBytes(batch, copy, 0)
+    return copy
+  }
+
+  /** The copy's bytes stay unchanged until the next {@link take}. */
+  release (copy: Uint8Array): void {
+    this.#count--
+    this.#bytes -= copy.length
+    const sizeClass = sizeClassOf(copy.length)
+    if (this.#spareBytes + 2 ** sizeClass > this.#bytesMax) {
+      // Start afresh, or buffers of sizes that are no longer used would keep their place forever.
+      this.#spares = []
+      this.#spareBytes = 0
+      return
+    }
+    this.#spareBytes += 2 ** sizeClass
+    ;(this.#spares[sizeClass] ??= []).push(copy.buffer as ArrayBuffer)
+  }
+}

@@ -1,0 +1,217 @@
+/**
+ * Holds the batches of transactions that are not yet open in this partition. Before the first batch is appended, the
+ * transaction coordinator must confirm that the partition is a participant. Otherwise a late batch could open a
+ * transaction that never ends.
+ *
+ * ```
+ *  batch --> open here? --yes--> appended
+ *               | no
+ *               v
+ *            a copy waits, with others of its producer --> join-transaction --> yes: appended in their order
+ * ```
+ * The coordinator's reply may be older than the log. It is therefore accepted only in the term of the request, which
+ * ends with {@link Joins.deposed}, and only if the log has no marker of the same or a later transaction by then.
+ */
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { ActorId, PartitionIndex, TopicId } from '../../../base/ids.ts'
+import { producerEpochOf, producerIdOf } from '../../../record/record-batch.ts'
+import type { AskLeader } from '../../../replica/link-messages.ts'
+import type { Replica } from '../../../replica/replica.ts'
+import type { Outbox, Reply } from '../../../runtime/actor.ts'
+import type { JoinTransaction, TransactionJoined } from '../../transactions/messages.ts'
+import type { JoinCapacity } from './join-capacity.ts'
+import type { TransactionMetrics } from './markers.ts'
+import type { Append } from '../messages.ts'
+import type { PartitionState } from '../partition-state.ts'
+import { producersMaxDefault } from '../writing/producer-state.ts'
+
+/** The maximum time that a batch is held. The coordinator gets less time, so that its reply arrives before then. */
+const heldMsMax = 6000
+const coordinatorMs = 4000
+/** The time allowed for the round trip to the coordinator. */
+const travelMs = 1000
+/** The maximum number of aborted ranges that one partition keeps in memory. */
+const abortedMax = 100_000
+
+export interface JoinsOptions {
+  readonly topicId: TopicId
+  readonly partition: PartitionIndex
+  readonly replica: Replica
+  readonly state: PartitionState
+  /** The network actor of this thread, which routes requests to the coordinator. */
+  readonly leaders: ActorId
+  readonly capacity: JoinCapacity
+  readonly metrics: TransactionMetrics
+  /** Appends a batch whose transaction the coordinator has confirmed. */
+  readonly append: (append: Append, out: Outbox, now: number) => void
+  /** See {@link Markers.abortLost}. */
+  readonly abortLost: (producerId: number, epoch: number, number: number, out: Outbox, now: number) => void
+  readonly reject: (append: Append, errorCode: number, out: Outbox) => void
+}
+
+/** The held batches of one producer id and epoch. */
+interface Join {
+  readonly producerId: number
+  readonly epoch: number
+  readonly transaction: NonNullable<Append['transaction']>
+  readonly untilMs: number
+  readonly held: Append[]
+  /** The correlation of the request in flight. */
+  correlation: number
+  /**
+   * Whether the request was repeated because the coordinator confirmed a transaction that had already ended. The
+   * batches may belong to the next transaction.
+   */
+  isRetried: boolean
+}
+
+export class Joins {
+  readonly #options: JoinsOptions
+  readonly #state: PartitionState
+  /** There are few, and each lives for a moment, so searching a list is cheaper than keeping maps. */
+  readonly #joins: Join[] = []
+  #isFull = false
+
+  constructor (options: JoinsOptions) {
+    this.#options = options
+    this.#state = options.state
+  }
+
+  get count (): number {
+    return this.#joins.length
+  }
+
+  /**
+   * Returns whether the batch needs no request to the coordinator, because it continues an open transaction or will be
+   * rejected anyway.
+   */
+  isKnown (append: Append): boolean {
+    const { records, transaction } = append
+    const [producerId, epoch] = [producerIdOf(records, 0), producerEpochOf(records, 0)]
+    if (this.#state.transactions?.openEpoch(producerId) === epoch) return true
+    // With the newer transaction protocol (`adds`), even a batch with an old epoch needs the coordinator. The producer
+    // may continue if a transaction timeout raised its epoch, and only the coordinator knows whether one did.
+    return transaction?.adds === false && this.#state.producers.isOld(producerId, epoch)
+  }
+
+  /** @param append  has a valid header and checksum */
+  hold (append: Append, out: Outbox, now: number): void {
+    const { records, transaction } = append
+    const { openCount = 0, abortedCount = 0 } = this.#state.transactions ?? {}
+    const isFull = openCount >= producersMaxDefault || abortedCount >= abortedMax
+    if (isFull && !this.#isFull) this.#options.metrics.rejectingTransactions(openCount, abortedCount)
+    this.#isFull = isFull
+    const copy = isFull ? undefined : this.#options.capacity.take(records) // the bytes are borrowed
+    if (copy === undefined) return this.#options.reject(append, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+    const [producerId, epoch] = [producerIdOf(records, 0), producerEpochOf(records, 0)]
+    const held = { ...append, records: copy }
+    const begun = this.#joins.find(join =>
+      join.producerId === producerId && join.epoch === epoch && join.transaction.id === transaction!.id
+    )
+    if (begun !== undefined) {
+      begun.held.push(held)
+      return
+    }
+    const untilMs = now + heldMsMax
+    const join = {
+      producerId,
+      epoch,
+      transaction: transaction!,
+      untilMs,
+      held: [held],
+      correlation: 0,
+      isRetried: false
+    }
+    this.#joins.push(join)
+    this.#ask(join, out, now)
+  }
+
+  #ask (join: Join, out: Outbox, now: number): void {
+    const { topicId, partition, leaders } = this.#options
+    const { producerId, epoch, transaction: { id: transactionalId, adds } } = join
+    const leftMs = join.untilMs - now
+    const waitMs = Math.min(coordinatorMs, leftMs - 2 * travelMs)
+    if (waitMs <= 0) return this.#reject(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+    const body: Omit<JoinTransaction, 'replyTo' | 'correlation'> = {
+      kind: 'join-transaction',
+      transactionalId,
+      producerId,
+      epoch,
+      connection: 0,
+      topics: [[topicId, [partition]]],
+      adds,
+      waitMs
+    }
+    join.correlation = out.ask<AskLeader>(leaders, {
+      kind: 'ask-leader',
+      place: { transactionalId },
+      body,
+      waitMs: leftMs - travelMs
+    }, leftMs)
+  }
+
+  /** @returns whether the reply belongs to a `join-transaction` request in flight */
+  onReply (reply: Reply, out: Outbox, now: number): boolean {
+    const join = this.#joins.find(({ correlation }) => correlation === reply.correlation)
+    if (join === undefined) return false
+    if (reply.kind !== 'transaction-joined') this.#reject(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+    else this.#joined(join, reply as TransactionJoined, out, now)
+    return true
+  }
+
+  #joined (join: Join, { errorCode, number, missing }: TransactionJoined, out: Outbox, now: number): void {
+    const { producerId, epoch } = join
+    if (errorCode !== ErrorCode.NONE) return this.#reject(join, errorForProducer(errorCode), out)
+    if (missing.length > 0) return this.#reject(join, ErrorCode.TRANSACTION_ABORTABLE, out)
+    if (number <= (this.#state.producers.endedOf(producerId)?.number ?? -1)) {
+      // The transaction has ended since the coordinator replied.
+      if (join.isRetried) return this.#reject(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+      join.isRetried = true
+      return this.#ask(join, out, now)
+    }
+    const { transactions } = this.#state
+    const openEpoch = transactions?.openEpoch(producerId)
+    if (openEpoch !== undefined && transactions!.openNumber(producerId) !== number) {
+      if (openEpoch >= epoch || !this.#options.replica.canAppend) {
+        return this.#reject(join, ErrorCode.NOT_ENOUGH_REPLICAS, out)
+      }
+      // The open transaction lost its marker. Abort it first, or the new batches would become part of it.
+      this.#options.abortLost(producerId, openEpoch, number, out, now)
+    }
+    for (const append of this.#take(join)) this.#options.append(append, out, now)
+    this.#state.transactions?.setNumber(producerId, number)
+  }
+
+  #reject (join: Join, errorCode: number, out: Outbox): void {
+    for (const append of this.#take(join)) this.#options.reject(append, errorCode, out)
+  }
+
+  #take (join: Join): readonly Append[] {
+    this.#joins.splice(this.#joins.indexOf(join), 1)
+    for (const { records } of join.held) this.#options.capacity.release(records)
+    return join.held
+  }
+
+  /** Rejects all held batches. Clients retry them at the next leader. */
+  deposed (out: Outbox): void {
+    for (const join of [...this.#joins]) this.#reject(join, ErrorCode.NOT_LEADER_OR_FOLLOWER, out)
+  }
+
+  close (): void {
+    for (const join of [...this.#joins]) this.#take(join)
+  }
+}
+
+/** Translates a coordinator's error into one for a produce response. Transient errors become a retriable one. */
+function errorForProducer (errorCode: number): number {
+  switch (errorCode) {
+    case ErrorCode.NOT_COORDINATOR:
+    case ErrorCode.COORDINATOR_NOT_AVAILABLE:
+    case ErrorCode.COORDINATOR_LOAD_IN_PROGRESS:
+      return ErrorCode.NOT_ENOUGH_REPLICAS
+    case ErrorCode.PRODUCER_FENCED:
+      return ErrorCode.INVALID_PRODUCER_EPOCH
+    default:
+      return errorCode
+  }
+}

@@ -1,0 +1,291 @@
+/**
+ * A partition's transaction state, derived from its log: the open transactions, the last stable offset, and the aborted
+ * ranges below it.
+ *
+ * ```
+ *  a a b a b A b c B c c     a, b, c: batches of three producers;  A, B: markers
+ *  |   |     |     |
+ *  |   |     |     marker of b, not settled yet: b is the oldest transaction that may still change
+ *  |   |     abort marker of a, settled
+ *  |   last stable offset
+ *  an aborted range, from the first batch to the marker
+ * ```
+ * A marker takes effect as soon as it is in the log. It is final once it is *settled*: committed, and durable on this
+ * replica. The aborted ranges of closed segments move into files; see `aborted-filing.ts`.
+ */
+import { NumberMap } from '../../../base/collections/number-map.ts'
+import type { Offset } from '../../../base/ids.ts'
+import type { AbortedRange } from '../../../log/aborted-range.ts'
+import { AbortedRanges } from '../../../log/aborted-ranges.ts'
+
+interface Transaction {
+  readonly producerId: number
+  readonly epoch: number
+  readonly first: number
+  /** The coordinator's number for the transaction. Only a leader that has asked knows it, and snapshots omit it. */
+  number: number | undefined
+  /** The monotonic time at which the check for hanging transactions first saw this one; undefined until then. */
+  seenMs: number | undefined
+  /** The offset of the marker, or Infinity while the transaction is open. */
+  marker: number
+  isCommit: boolean
+}
+
+/** Settled transactions are pruned when the list has doubled since the last pruning, plus this many entries. */
+const packedMin = 64
+
+export type TransactionsSnapshot = readonly [
+  settledEnd: number,
+  transactions: readonly number[],
+  aborted: readonly number[],
+  filedEnd: number,
+  filed: readonly number[]
+]
+
+export class Transactions {
+  /** The transactions in order of their first offset. Those before {@link #front} are settled. */
+  #transactions: Transaction[] = []
+  #front = 0
+  /** The length of the list after it was last pruned. */
+  #packedCount = 0
+  readonly #open = new NumberMap<Transaction>()
+  /** The transactions whose marker is not settled yet, in marker order. */
+  #ended: Transaction[] = []
+  /** The aborted ranges of settled markers, from {@link filedEnd} on. */
+  #aborted = new AbortedRanges()
+  /** The base and end offset of each closed segment that has a file of aborted ranges. */
+  #filed: number[] = []
+  #filedEnd = 0
+  #settledEnd = 0
+
+  /** Markers below this offset are final. */
+  get settledEnd (): number {
+    return this.#settledEnd
+  }
+  get openCount (): number {
+    return this.#open.size
+  }
+  get abortedCount (): number {
+    return this.#aborted.count
+  }
+
+  /** Returns the first offset of the producer's open transaction, or undefined if there is none. */
+  openFrom (producerId: number): number | undefined {
+    return this.#open.get(producerId)?.first
+  }
+
+  /** Returns the epoch of the producer's open transaction, or undefined if there is none. */
+  openEpoch (producerId: number): number | undefined {
+    return this.#open.get(producerId)?.epoch
+  }
+
+  /** Returns the number of the producer's open transaction, or undefined if there is none or its number is unknown. */
+  openNumber (producerId: number): number | undefined {
+    return this.#open.get(producerId)?.number
+  }
+
+  /** Records the number that the coordinator reported for the producer's open transaction. */
+  setNumber (producerId: number, number: number): void {
+    const open = this.#open.get(producerId)
+    if (open !== undefined) open.number = number
+  }
+
+  /**
+   * Returns the producers whose transactions have been open for at least `openMsMax`. Call it periodically, because a
+   * transaction's age counts from the first call that sees it.
+   */
+  hanging (now: number, openMsMax: number): number[] {
+    const found: number[] = []
+    for (const transaction of this.#open.values()) {
+      transaction.seenMs ??= now
+      if (now - transaction.seenMs >= openMsMax) found.push(transaction.producerId)
+    }
+    return found
+  }
+
+  /**
+   * Returns the producers whose transactions began under an earlier leader, and whose coordinators have not replied.
+   */
+  inherited (): number[] {
+    return this.#open.values().filter(({ number }) => number === undefined).map(({ producerId }) => producerId)
+  }
+
+  /** Applies a transactional batch that is in the log. */
+  wrote (producerId: number, epoch: number, offset: number): void {
+    if (this.#open.get(producerId) !== undefined) return
+    const transaction = {
+      producerId,
+      epoch,
+      first: offset,
+      number: undefined,
+      seenMs: undefined,
+      marker: Infinity,
+      isCommit: false
+    }
+    this.#transactions.push(transaction)
+    this.#open.set(producerId, transaction)
+  }
+
+  /**
+   * Applies a marker that is in the log. An abort marker without an open transaction still gets an aborted range, which
+   * hides it from readers.
+   */
+  ended (producerId: number, epoch: number, offset: number, isCommit: boolean): void {
+    if (isCommit && this.#open.get(producerId) === undefined) return
+    this.wrote(producerId, epoch, offset)
+    const transaction = this.#open.get(producerId)!
+    this.#open.delete(producerId)
+    transaction.marker = offset
+    transaction.isCommit = isCommit
+    this.#ended.push(transaction)
+  }
+
+  /** Settles the markers below `end`, up to which the log is committed and durable on this replica. */
+  settle (end: number): void {
+    if (end <= this.#settledEnd) return
+    this.#settledEnd = end
+    let count = 0
+    for (; count < this.#ended.length && this.#ended[count]!.marker < end; count++) this.#settleOne(this.#ended[count]!)
+    if (count === 0) return
+    this.#ended.splice(0, count)
+    if (this.#transactions.length >= 2 * this.#packedCount + packedMin) this.#pack()
+  }
+
+  /** Prunes all settled transactions, including those after a transaction that stays open for long. */
+  #pack (): void {
+    this.#transactions = this.#transactions.filter(({ marker }) => marker >= this.#settledEnd)
+    this.#front = 0
+    this.#packedCount = this.#transactions.length
+  }
+
+  #settleOne ({ producerId, first, marker, isCommit }: Transaction): void {
+    const transactions = this.#transactions
+    while (this.#front < transactions.length && transactions[this.#front]!.marker <= marker) this.#front++
+    if (!isCommit) this.#aborted.add({ producerId, first, marker })
+  }
+
+  /**
+   * Returns the offset below which all transactions are decided.
+   * @param end  the exclusive offset up to which the log is committed and durable on this replica
+   */
+  lastStableOffset (end: number): number {
+    return Math.min(end, this.#transactions[this.#front]?.first ?? Infinity)
+  }
+
+  /** Returns the offsets at which the last stable offset can stop once the log is settled up to `end`. */
+  firstOffsets (end: number): number[] {
+    return this.#transactions.filter(({ marker }) => marker >= end).map(({ first }) => first)
+  }
+
+  /**
+   * See {@link AbortedRanges.touching}. If `ranges` is null, they are in the file beside the segment that holds
+   * `start`.
+   * @param end  exclusive, and at most the last stable offset
+   */
+  abortedIn (
+    start: number,
+    end: number,
+    max: number
+  ): { readonly ranges: readonly AbortedRange[] | null, readonly end: number } {
+    return this.#isFiled(start) ? { ranges: null, end } : this.#aborted.touching(start, end, max)
+  }
+
+  #isFiled (offset: number): boolean {
+    if (offset >= this.#filedEnd) return false
+    const next = this.#filed.findIndex(place => place > offset)
+    return next % 2 === 1
+  }
+
+  /** The offset below which aborted ranges have moved from memory into files beside their segments. */
+  get filedEnd (): number {
+    return this.#filedEnd
+  }
+
+  /**
+   * Records that the next closed segment has its aborted ranges durably in a file, or has none.
+   * @param end  at most the last stable offset
+   */
+  filed (base: number, end: number, hasFile: boolean): void {
+    if (hasFile) this.#filed.push(base, end)
+    this.#filedEnd = end
+    this.#aborted.forgetBefore(end)
+  }
+
+  /** A copy of the (base, end) pairs of the segments that have a file of aborted ranges. */
+  get filedRanges (): number[] {
+    return [...this.#filed]
+  }
+
+  /** Records that compaction has left no aborted batch or abort marker in `[base, end)`, and has removed the files. */
+  unfiled (base: number, end: number): void {
+    const filed = this.#filed
+    this.#filed = filed.filter((_, index) => filed[index & ~1]! < base || filed[index | 1]! > end)
+  }
+
+  /** Drops the aborted ranges below the new log start offset, which no fetch needs any more. */
+  forgetBefore (start: number): void {
+    this.#aborted.forgetBefore(start)
+    while (this.#filed.length > 0 && this.#filed[1]! <= start) this.#filed.splice(0, 2)
+  }
+
+  /** Handles a truncation at or above {@link settledEnd}. Transactions that lose their marker are open again. */
+  truncate (end: Offset): void {
+    while (this.#transactions.length > 0 && this.#transactions.at(-1)!.first >= end) {
+      const transaction = this.#transactions.pop()!
+      if (this.#open.get(transaction.producerId) === transaction) this.#open.delete(transaction.producerId)
+    }
+    while (this.#ended.length > 0 && this.#ended.at(-1)!.marker >= end) {
+      const transaction = this.#ended.pop()!
+      transaction.marker = Infinity
+      if (transaction.first < end) this.#open.set(transaction.producerId, transaction)
+    }
+  }
+
+  /**
+   * @param isWhole  false returns an empty snapshot, for a replica whose log is reset. That replica reopens each
+   *   transaction at the first batch of it that it receives.
+   */
+  snapshot (isWhole: boolean): TransactionsSnapshot {
+    if (!isWhole) return [0, [], [], 0, []]
+    return [
+      this.#settledEnd,
+      this.#transactions.filter(({ marker }) => marker >= this.#settledEnd).flatMap((
+        { producerId, epoch, first, marker, isCommit }
+      ) => [producerId, epoch, first, marker === Infinity ? -1 : marker, Number(isCommit)]),
+      this.#aborted.toNumbers(),
+      this.#filedEnd,
+      this.#filed
+    ]
+  }
+
+  static restore ([settledEnd, transactions, aborted, filedEnd, filed]: TransactionsSnapshot): Transactions {
+    const restored = new Transactions()
+    restored.#settledEnd = settledEnd
+    for (let i = 0; i < transactions.length; i += 5) {
+      const [producerId, epoch, first, marker, isCommit] = transactions.slice(i, i + 5) as [
+        number,
+        number,
+        number,
+        number,
+        number
+      ]
+      const transaction = {
+        producerId,
+        epoch,
+        first,
+        number: undefined,
+        seenMs: undefined,
+        marker: marker === -1 ? Infinity : marker,
+        isCommit: isCommit === 1
+      }
+      restored.#transactions.push(transaction)
+      if (marker === -1) restored.#open.set(producerId, transaction)
+      else if (marker >= settledEnd) restored.#ended.push(transaction)
+    }
+    restored.#ended.sort((a, b) => a.marker - b.marker)
+    restored.#aborted = AbortedRanges.from(aborted)
+    restored.#filedEnd = filedEnd
+    restored.#filed = [...filed]
+    return restored
+  }
+}

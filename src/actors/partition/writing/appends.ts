@@ -1,0 +1,341 @@
+/**
+ * Handles the batches that clients append at the leader, from request to reply.
+ *
+ * ```
+ *  append -> check header, CRC, records --> transaction is known? -> check sequence -> replica.append
+ *                                              | no        ^         -> turn-end: one group write
+ *                                              v           |         -> durable -> high watermark -> appended
+ *                                            Joins: ask its coordinator
+ * ```
+ */
+import { AppendProblem, type AppendRejection, appendRejection } from '../../../domain/append-problem.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import type { ActorId, Offset } from '../../../base/ids.ts'
+import { Codec } from '../../../record/compression.ts'
+import {
+  BatchFault,
+  baseSequenceOf,
+  codecOf,
+  isTransactional,
+  lastOffsetDeltaOf,
+  producerEpochOf,
+  producerIdOf,
+  setLogAppendTime,
+  validateBatch
+} from '../../../record/record-batch.ts'
+import type { PlacedReplica } from '../../../replica/placed-replica.ts'
+import type { Replica } from '../../../replica/replica.ts'
+import type { Outbox, Reply } from '../../../runtime/actor.ts'
+import type { Pending } from '../../pending/pending.ts'
+import { AppendCounts, type AppendMetrics } from './append-counts.ts'
+import { type BatchCheck, errorOfFault, uncompressed } from './batch-check.ts'
+import type { ClientOffsets } from '../reading/client-offsets.ts'
+import type { ConfirmedRejections, RejectedAppend } from './confirmed-rejections.ts'
+import { Joins, type JoinsOptions } from '../transactions/joins.ts'
+import type { TransactionMetrics } from '../transactions/markers.ts'
+import type { Append, Appended, PartitionConfig } from '../messages.ts'
+import type { PartitionState } from '../partition-state.ts'
+import { ReturningProducers } from './returning-producers.ts'
+import type { Maintenance } from '../maintenance.ts'
+import { WaitingAppends } from './waiting-appends.ts'
+
+export interface AppendsOptions extends Omit<JoinsOptions, 'append' | 'reject'> {
+  readonly placed: PlacedReplica
+  readonly offsets: ClientOffsets
+  readonly pending: Pending
+  readonly maintenance: Maintenance
+  readonly rejections: ConfirmedRejections
+  readonly check: BatchCheck
+  readonly metrics: AppendMetrics & TransactionMetrics
+  readonly limits: () => PartitionConfig
+  /** Returns the wall-clock time in milliseconds at the monotonic time `now`. */
+  readonly wallMs: (now: number) => number
+  /** The maximum number of unflushed bytes. Further batches are rejected with a retriable error. */
+  readonly pendingBytesMax: number
+  /** See {@link ReturningProducers}. */
+  readonly returningIdEnd?: number
+}
+
+/**
+ * So many bytes are written without waiting for the end of the turn, while they are in the processor's cache. A turn's
+ * large batches would otherwise outgrow the write cache. Syncs and followers gain more from waiting.
+ */
+const earlyWriteBytes = 256 * 1024
+
+interface StoredRecords {
+  readonly baseOffset: number
+  readonly lastOffset: number
+  readonly appendTimeMs?: number | undefined
+}
+
+export class Appends {
+  readonly #options: AppendsOptions
+  readonly #replica: Replica
+  readonly #state: PartitionState
+  readonly #counts: AppendCounts
+  /** Appends with acks=all wait for their commit in `#waiting`; those with acks=1 wait for the leader's own disk. */
+  readonly #waiting = new WaitingAppends()
+  readonly #waitingForDisk = new WaitingAppends()
+  readonly #joins: Joins
+  readonly #returning: ReturningProducers
+  #out: Outbox | undefined
+
+  constructor (options: AppendsOptions) {
+    this.#options = options
+    this.#replica = options.replica
+    this.#state = options.state
+    this.#counts = new AppendCounts(options.metrics)
+    this.#returning = new ReturningProducers(options.returningIdEnd ?? 0)
+    this.#joins = new Joins({
+      ...options,
+      append: (append, out, now) => {
+        const errorCode = this.#logProblem(append.records, -1, options.limits())
+        if (errorCode === ErrorCode.NONE) this.#append(append, out, now)
+        else this.#reject(append, errorCode, out)
+      },
+      reject: (append, errorCode, out) => this.#reject(append, errorCode, out)
+    })
+  }
+
+  get waitingCount (): number {
+    return this.#waiting.count + this.#waitingForDisk.count + this.#joins.count
+  }
+
+  receive (append: Append, out: Outbox, now: number): void {
+    const { records } = append
+    const limits = this.#options.limits()
+    const problem = this.#problem(append, limits, now)
+    if (problem !== ErrorCode.NONE) this.#reject(append, problem, out)
+    else if (limits.storesUncompressed === true && codecOf(records, 0) !== Codec.none) {
+      const result = uncompressed(records, limits.batchBytesMax)
+      if (result instanceof Uint8Array) this.receive({ ...append, records: result }, out, now)
+      else this.#reject(append, result, out)
+    } else if (isTransactional(records, 0) && !this.#joins.isKnown(append)) this.#joins.hold(append, out, now)
+    else this.#append(append, out, now)
+  }
+
+  #append (append: Append, out: Outbox, now: number): void {
+    const { records, replyTo, correlation } = append
+    const { pending, maintenance } = this.#options
+    const limits = this.#options.limits()
+    const log = this.#replica.log
+    const id = producerIdOf(records, 0)
+    const delta = lastOffsetDeltaOf(records, 0)
+    const inTransaction = isTransactional(records, 0)
+    const acks = inTransaction ? -1 : append.acks
+    if (id >= 0) {
+      const check = this.#state.producers.check(id, producerEpochOf(records, 0), baseSequenceOf(records, 0), delta)
+      if (check.kind === 'duplicate') {
+        this.#options.metrics.duplicate()
+        return this.#respondStored(append, check, 0, out)
+      }
+      // Ordered producers are idempotent. The retry of a batch that was stored before the fence has succeeded above.
+      const fenced = this.#state.slotFence?.errorFor(records, this.#replica.highWatermark) ?? ErrorCode.NONE
+      if (fenced !== ErrorCode.NONE) return this.#reject(append, fenced, out)
+      if (check.kind === 'old-epoch') return this.#reject(append, ErrorCode.INVALID_PRODUCER_EPOCH, out)
+      if (check.kind !== 'next' && !this.#startsAnyway(append, out)) return
+    }
+    const { delays, prepares = false } = append
+    const mayBePending = limits.delaysByHeaders || delays === true || prepares
+    // A delayed or half message would hold back compaction, because the segment with its body must not be rewritten.
+    if (mayBePending && limits.compaction.isEnabled) {
+      return this.#reject(append, appendRejection(AppendProblem.pendingCompacted), out)
+    }
+    const appendTimeMs = limits.usesAppendTime === true ? Math.floor(this.#options.wallMs(now)) : -1
+    if (appendTimeMs >= 0) setLogAppendTime(records, appendTimeMs)
+    const delayed = mayBePending ? pending.take(records, prepares, now, out) : undefined
+    if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) return this.#reject(append, delayed, out)
+    const baseOffset = delayed?.baseOffset ?? log.logEndOffset
+    const { dedup } = this.#state
+    const repeated = dedup === undefined || delayed !== undefined || inTransaction
+      ? undefined
+      : dedup.take(records, baseOffset, this.#options.wallMs(now))
+    const duplicateCount = repeated?.count ?? 0
+    if (duplicateCount > 0) this.#options.metrics.repeated(duplicateCount)
+    const stored = repeated === undefined ? records : repeated.batch
+    if (stored === undefined) return this.#respondStored(append, repeated!.original!, duplicateCount, out)
+    const writesEarly = log.unflushedBytes + stored.length >= earlyWriteBytes && log.config.flush !== 'always' &&
+      this.#replica.isAlone
+    // A rewritten batch, or one that was held for its transaction, may be in memory that this `receive` reuses.
+    const isLent = writesEarly && stored === records && !inTransaction
+    const end = delayed?.endOffset ?? this.#replica.append(stored, out, isLent)
+    if (id >= 0) this.#state.wrote(stored, baseOffset)
+    this.#counts.add(delta + 1 - duplicateCount, stored.length)
+    maintenance.took(stored.length)
+    maintenance.watchLog(out)
+    if (writesEarly) log.flush(out)
+    const replyOffset = repeated?.original?.baseOffset ?? baseOffset
+    if (acks === 0) this.#respond(out, replyTo, correlation, ErrorCode.NONE, replyOffset)
+    else {
+      const waiting = acks === 1 ? this.#waitingForDisk : this.#waiting
+      waiting.push(end, replyOffset, replyTo, correlation, duplicateCount, appendTimeMs)
+    }
+  }
+
+  /**
+   * Returns whether an out-of-order batch is accepted as the start of its producer's sequence in this partition. If
+   * not, this method rejects the batch.
+   */
+  #startsAnyway ({ records, transaction, replyTo, correlation }: Append, out: Outbox): boolean {
+    const id = producerIdOf(records, 0)
+    // A producer of the newer transaction protocol starts each transaction at sequence 0.
+    if (!this.#returning.has(id) || this.#state.producers.hasSequence(id) || transaction?.adds === true) {
+      this.#options.rejections.reject({ kind: 'append', replyTo, correlation }, out)
+      return false
+    }
+    const isAccepted = this.#returning.accepts(id, baseSequenceOf(records, 0))
+    if (!isAccepted) this.#respond(out, replyTo, correlation, ErrorCode.NOT_ENOUGH_REPLICAS, -1)
+    return isAccepted
+  }
+
+  /**
+   * Replies to a batch whose records are already stored. If they are not committed yet, the reply waits for the commit.
+   */
+  #respondStored (
+    { acks, replyTo, correlation }: Append,
+    { baseOffset, lastOffset, appendTimeMs }: StoredRecords,
+    duplicateCount: number,
+    out: Outbox
+  ): void {
+    if (acks === 0 || lastOffset < this.#acknowledgedEnd) {
+      this.#respond(out, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount, appendTimeMs)
+    } else {
+      this.#waiting.push(this.#replica.log.logEndOffset, baseOffset, replyTo, correlation, duplicateCount, appendTimeMs)
+    }
+  }
+
+  endTurn (): void {
+    this.#counts.endTurn()
+  }
+
+  /** Returns the error code that explains why this replica cannot write, or 0 if it can. */
+  writeProblem (): number {
+    const { log, role } = this.#replica
+    if (role !== 'leader') {
+      return log.rejection === undefined || log.rejection === 'truncating'
+        ? ErrorCode.NOT_LEADER_OR_FOLLOWER
+        : ErrorCode.KAFKA_STORAGE_ERROR
+    }
+    if (log.rejection !== undefined) return ErrorCode.KAFKA_STORAGE_ERROR
+    return this.#replica.canAppend ? ErrorCode.NONE : ErrorCode.NOT_LEADER_OR_FOLLOWER
+  }
+
+  #problem ({ records, acks, transaction }: Append, limits: PartitionConfig, now: number): number | AppendRejection {
+    const inTransaction = isTransactional(records, 0)
+    const problem = this.#logProblem(records, inTransaction ? -1 : acks, limits)
+    if (problem !== ErrorCode.NONE) return problem
+    const fault = validateBatch(records, 0, records.length)
+    if (fault !== BatchFault.none) return errorOfFault(fault)
+    const id = producerIdOf(records, 0)
+    if (inTransaction && (transaction === undefined || id < 0)) return ErrorCode.INVALID_RECORD
+    if (!inTransaction && this.#state.transactions?.openEpoch(id) !== undefined) return ErrorCode.INVALID_TXN_STATE
+    return this.#options.check.check(records, limits, now)
+  }
+
+  /** Returns the error code that explains why the log cannot accept this batch now, or 0 if it can. */
+  #logProblem (records: Uint8Array, acks: number, limits: PartitionConfig): number {
+    const { placed, pending, pendingBytesMax } = this.#options
+    const log = this.#replica.log
+    const problem = this.writeProblem()
+    if (problem !== ErrorCode.NONE) return problem
+    if (pending.isShortOfSpace) return ErrorCode.KAFKA_STORAGE_ERROR
+    if (acks === -1 && (placed.isStuck || this.#lacksReplicas(limits))) {
+      return ErrorCode.NOT_ENOUGH_REPLICAS
+    }
+    if (records.length > limits.batchBytesMax) return ErrorCode.MESSAGE_TOO_LARGE
+    return log.unflushedBytes + records.length > pendingBytesMax && log.unflushedBytes > 0
+      ? ErrorCode.NOT_ENOUGH_REPLICAS
+      : ErrorCode.NONE
+  }
+
+  /** As in Kafka, a `min.insync.replicas` above the number of replicas requires all of them. */
+  #lacksReplicas ({ minInsyncReplicas }: PartitionConfig): boolean {
+    const { inSyncCount } = this.#options.placed
+    return inSyncCount < minInsyncReplicas && inSyncCount < this.#replica.configuration.voters.length
+  }
+
+  /** @returns whether the reply belongs to a request that was sent to a transaction coordinator */
+  onReply (reply: Reply, out: Outbox, now: number): boolean {
+    return this.#joins.onReply(reply, out, now)
+  }
+
+  /** Leader only: acknowledges the appends whose batches now satisfy their `acks` setting. */
+  acknowledge (out: Outbox): void {
+    this.#out = out
+    if (this.#waitingForDisk.count > 0) this.#waitingForDisk.take(this.#replica.log.durableEndOffset, this.#committed)
+    if (this.#waiting.count > 0) this.#waiting.take(this.#acknowledgedEnd, this.#committed)
+    this.#out = undefined
+  }
+
+  /** The exclusive offset up to which appends with acks=all may be acknowledged. */
+  get #acknowledgedEnd (): Offset {
+    return this.#replica.acknowledgedEnd(this.#options.limits().minInsyncReplicas)
+  }
+
+  readonly #committed = (
+    replyTo: ActorId,
+    correlation: number,
+    baseOffset: number,
+    duplicateCount: number,
+    appendTimeMs: number
+  ): void => {
+    this.#respond(this.#out!, replyTo, correlation, ErrorCode.NONE, baseOffset, duplicateCount, appendTimeMs)
+  }
+
+  /** Fails all waiting appends. Their batches are lost or have an unknown outcome, so clients retry them. */
+  deposed (out: Outbox): void {
+    const fail = (replyTo: ActorId, correlation: number): void =>
+      this.#respond(out, replyTo, correlation, ErrorCode.NOT_LEADER_OR_FOLLOWER, -1)
+    this.#waiting.take(Infinity, fail)
+    this.#waitingForDisk.take(Infinity, fail)
+    this.#joins.deposed(out)
+    this.#returning.deposed()
+  }
+
+  close (): void {
+    this.#joins.close()
+  }
+
+  /**
+   * Rejects a batch whose predecessor is not in the log.
+   * @param confirmed  leadership is confirmed, so the gap in the sequence is real
+   */
+  respondRejected ({ replyTo, correlation }: RejectedAppend, confirmed: boolean, out: Outbox): void {
+    this.#respond(
+      out,
+      replyTo,
+      correlation,
+      confirmed ? ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER : ErrorCode.NOT_LEADER_OR_FOLLOWER,
+      -1
+    )
+  }
+
+  #reject ({ records, replyTo, correlation }: Append, reason: number | AppendRejection, out: Outbox): void {
+    this.#returning.forget(producerIdOf(records, 0))
+    if (typeof reason === 'number') this.#respond(out, replyTo, correlation, reason, -1)
+    else this.#respond(out, replyTo, correlation, reason.errorCode, -1, 0, -1, reason)
+  }
+
+  #respond (
+    out: Outbox,
+    replyTo: ActorId,
+    correlation: number,
+    errorCode: number,
+    baseOffset: number,
+    duplicateCount = 0,
+    logAppendTimeMs = -1,
+    rejected?: AppendRejection
+  ): void {
+    out.tell<Appended>(replyTo, {
+      kind: 'appended',
+      correlation,
+      errorCode,
+      baseOffset,
+      duplicateCount,
+      logAppendTimeMs,
+      logStartOffset: this.#options.offsets.reportedStart,
+      problem: rejected?.problem,
+      badRecords: rejected?.badRecords
+    })
+  }
+}

@@ -1,0 +1,244 @@
+/**
+ * The leader's checks of a client's batch beyond header and checksum: whether its records are well-formed, and whether
+ * their timestamps are valid.
+ *
+ * Lookups by time and retention use the header's maximum timestamp. Some clients write it incorrectly: kafkajs ignores
+ * messages without a timestamp of their own, and librdkafka writes 0 for them. Like Kafka, the leader therefore
+ * recomputes it from the records before storing the batch, so that all replicas have the same value. A record without a
+ * timestamp counts with its arrival time.
+ *
+ * ```
+ *                recent timestamps in the header      other timestamps
+ *  uncompressed  the first 16 records are checked     all records
+ *  compressed    the first batch, later one in 64     every batch
+ * ```
+ * In a compacted topic every record is checked, because a record without a key could never be compacted.
+ */
+import { AppendProblem, type AppendRejection, appendRejection } from '../../../domain/append-problem.ts'
+import { ErrorCode } from '../../../domain/error-code.ts'
+import { Codec, CompressionError, decompress, UnpackedSizeError } from '../../../record/compression.ts'
+import {
+  BatchFault,
+  baseSequenceOf,
+  baseTimestampOf,
+  batchHeaderBytes,
+  codecOf,
+  hasProducer,
+  isControl,
+  isLogAppendTime,
+  isPlain,
+  maxTimestampOf,
+  recordBytesMin,
+  recordCountOf,
+  setMaxTimestamp
+} from '../../../record/record-batch.ts'
+import { keylessRecords, RecordScan } from '../../../record/record-scan.ts'
+import { withRecords } from '../../../record/with-records.ts'
+import type { PartitionConfig } from '../messages.ts'
+
+/**
+ * Header timestamps up to this age count as recent and are trusted. The margin covers the time that batches spend in
+ * the producer and on the network.
+ */
+const freshMs = 60_000
+/**
+ * The number of records sampled per batch. Checking all records of a large batch would double the cost of appending it.
+ */
+const sampledRecordsMax = 16
+/**
+ * The maximum decompressed size of a batch. For a larger batch only the header is checked, unless the topic needs its
+ * records.
+ */
+const unpackedBytesMax = 16 * 1024 * 1024
+/**
+ * The maximum number of compressed batches accepted without decompression between two checks. The interval doubles with
+ * each valid batch.
+ */
+const unopenedMax = 63
+/** The maximum number of records that a rejection names. Each one adds an error message to the response. */
+const badRecordsMax = 1000
+
+type Limits = Pick<PartitionConfig, 'checkRecords' | 'compaction' | 'timestampAfterMaxMs' | 'timestampBeforeMaxMs'>
+
+export class BatchCheck {
+  readonly #wallMs: (now: number) => number
+  readonly #scan = new RecordScan()
+  /**
+   * The last reading of the wall clock. The clock is read again only where that could change the result, because for
+   * single-record batches a reading costs as much as the rest of the check.
+   */
+  #clockMs = -Infinity
+  /**
+   * The number of compressed batches that may still be accepted without decompression. After a valid batch it restarts
+   * from `#unopenedNext`, which doubles each time. Both are 0 at the start and after an invalid batch.
+   */
+  #unopened = 0
+  #unopenedNext = 0
+
+  /** @param wallMs  returns the wall-clock time at the monotonic time `now` */
+  constructor (wallMs: (now: number) => number) {
+    this.#wallMs = wallMs
+  }
+
+  /**
+   * Refreshes the cached clock. Call it periodically, so that a reading from a clock that was ahead and has been
+   * corrected is soon replaced.
+   */
+  readClock (now: number): void {
+    this.#clockMs = this.#wallMs(now)
+  }
+
+  /**
+   * Returns the error with which a client's batch is rejected, or `NONE`. The header of an accepted batch may be
+   * rewritten in place.
+   *
+   * @param batch  has passed `validateBatch`
+   */
+  check (batch: Uint8Array, limits: Limits, now: number): ErrorCode | AppendRejection {
+    if (baseSequenceOf(batch, 0) < 0 && hasProducer(batch, 0)) return ErrorCode.INVALID_RECORD
+    if (limits.compaction.isEnabled) return this.#checkKeyed(batch, limits, now)
+    return isPlain(batch, 0) ? this.#checkPlain(batch, limits, now) : this.#checkOther(batch, limits, now)
+  }
+
+  #checkKeyed (batch: Uint8Array, limits: Limits, now: number): ErrorCode | AppendRejection {
+    if (hasBrokerAttributes(batch)) return ErrorCode.INVALID_RECORD
+    const records = unpack(batch, unpackedBytesMax, AppendProblem.tooLargeToCompact)
+    if (!(records instanceof Uint8Array)) return records
+    const count = recordCountOf(batch, 0)
+    if (!this.#scan.read(records, 0, count, baseTimestampOf(batch, 0))) return ErrorCode.INVALID_RECORD
+    const keyless = keylessRecords(records, count, badRecordsMax)
+    if (keyless === undefined) return ErrorCode.INVALID_RECORD
+    return keyless.length > 0
+      ? appendRejection(AppendProblem.keyMissing, keyless)
+      : this.#checkTimestamps(batch, limits, now)
+  }
+
+  #checkPlain (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
+    const count = recordCountOf(batch, 0)
+    const { checkRecords } = limits
+    if ((count > sampledRecordsMax || !checkRecords) && this.#hasRecentTimestamps(batch, limits, now)) {
+      return !checkRecords ||
+          this.#scan.read(batch, batchHeaderBytes, count, baseTimestampOf(batch, 0), sampledRecordsMax)
+        ? ErrorCode.NONE
+        : ErrorCode.INVALID_RECORD
+    }
+    return this.#scan.read(batch, batchHeaderBytes, count, baseTimestampOf(batch, 0))
+      ? this.#checkTimestamps(batch, limits, now)
+      : ErrorCode.INVALID_RECORD
+  }
+
+  /** Checks a batch that is compressed, or has attributes that clients must not set. */
+  #checkOther (batch: Uint8Array, limits: Limits, now: number): ErrorCode {
+    const codec = codecOf(batch, 0)
+    if (codec > Codec.zstd || hasBrokerAttributes(batch)) return ErrorCode.INVALID_RECORD
+    const count = recordCountOf(batch, 0)
+    // Even with the best compression, each record adds about one byte, so a batch with more records than bytes is
+    // always decompressed and checked.
+    if (
+      count <= batch.length && (this.#unopened > 0 || !limits.checkRecords) &&
+      this.#hasRecentTimestamps(batch, limits, now)
+    ) {
+      this.#unopened--
+      return ErrorCode.NONE
+    }
+    return this.#open(batch, codec, count, limits, now)
+  }
+
+  /**
+   * Returns whether the header's timestamps are those of a batch that was just produced. Returns false if the topic
+   * limits the age of records, because the header does not tell the oldest timestamp.
+   */
+  #hasRecentTimestamps (
+    batch: Uint8Array,
+    { timestampAfterMaxMs, timestampBeforeMaxMs }: Limits,
+    now: number
+  ): boolean {
+    const base = baseTimestampOf(batch, 0)
+    const max = maxTimestampOf(batch, 0)
+    if (max > this.#clockMs + timestampAfterMaxMs) this.readClock(now)
+    const freshFromMs = this.#clockMs - freshMs
+    return base >= freshFromMs && max >= freshFromMs && max <= this.#clockMs + timestampAfterMaxMs &&
+      timestampBeforeMaxMs >= this.#clockMs
+  }
+
+  #open (batch: Uint8Array, codec: number, count: number, limits: Limits, now: number): ErrorCode {
+    let isValid = false
+    try {
+      isValid = this.#scan.read(
+        decompress(codec, batch.subarray(batchHeaderBytes), unpackedBytesMax),
+        0,
+        count,
+        baseTimestampOf(batch, 0)
+      )
+    } catch (error) {
+      if (!(error instanceof CompressionError)) throw error
+      if (error instanceof UnpackedSizeError) return this.#checkUnopened(batch, count, limits, now)
+    }
+    this.#unopenedNext = isValid ? Math.min(unopenedMax, this.#unopenedNext * 2 + 1) : 0
+    this.#unopened = this.#unopenedNext
+    return isValid ? this.#checkTimestamps(batch, limits, now) : ErrorCode.INVALID_RECORD
+  }
+
+  #checkTimestamps (batch: Uint8Array, { timestampAfterMaxMs, timestampBeforeMaxMs }: Limits, now: number): ErrorCode {
+    const { oldest, youngest, hasUntimed } = this.#scan
+    if (hasUntimed || youngest > this.#clockMs + timestampAfterMaxMs || timestampBeforeMaxMs < this.#clockMs) {
+      this.readClock(now)
+      if (youngest > this.#clockMs + timestampAfterMaxMs || oldest < this.#clockMs - timestampBeforeMaxMs) {
+        return ErrorCode.INVALID_TIMESTAMP
+      }
+    }
+    const maxTimestamp = hasUntimed ? Math.max(youngest, this.#clockMs) : youngest
+    if (maxTimestamp !== maxTimestampOf(batch, 0)) setMaxTimestamp(batch, 0, maxTimestamp)
+    return ErrorCode.NONE
+  }
+
+  /**
+   * Checks a batch that is too large to decompress. Its record count must fit into the decompression limit, and its
+   * maximum timestamp is raised to its arrival time.
+   */
+  #checkUnopened (batch: Uint8Array, count: number, { timestampAfterMaxMs }: Limits, now: number): ErrorCode {
+    this.readClock(now)
+    if (count * recordBytesMin > unpackedBytesMax) return ErrorCode.INVALID_RECORD
+    if (maxTimestampOf(batch, 0) > this.#clockMs + timestampAfterMaxMs) return ErrorCode.INVALID_TIMESTAMP
+    if (maxTimestampOf(batch, 0) < this.#clockMs) setMaxTimestamp(batch, 0, this.#clockMs)
+    return ErrorCode.NONE
+  }
+}
+
+/** Only the broker may write control batches and log-append timestamps. */
+const hasBrokerAttributes = (batch: Uint8Array): boolean => isControl(batch, 0) || isLogAppendTime(batch, 0)
+
+/** Returns the uncompressed records of a batch, or the reason for rejecting it. */
+function unpack (
+  batch: Uint8Array,
+  bytesMax: number,
+  tooLarge: AppendProblem
+): Uint8Array | ErrorCode | AppendRejection {
+  try {
+    return decompress(codecOf(batch, 0), batch.subarray(batchHeaderBytes), bytesMax)
+  } catch (error) {
+    if (!(error instanceof CompressionError)) throw error
+    return error instanceof UnpackedSizeError ? appendRejection(tooLarge) : ErrorCode.INVALID_RECORD
+  }
+}
+
+/** Returns the uncompressed form of a batch, or the reason for rejecting it. */
+export function uncompressed (batch: Uint8Array, batchBytesMax: number): Uint8Array | ErrorCode | AppendRejection {
+  const bytesMax = Math.min(unpackedBytesMax, batchBytesMax - batchHeaderBytes)
+  const records = unpack(batch, bytesMax, AppendProblem.tooLargeUncompressed)
+  return records instanceof Uint8Array ? withRecords(batch, records, Codec.none) : records
+}
+
+export function errorOfFault (fault: BatchFault): ErrorCode {
+  switch (fault) {
+    case BatchFault.magic:
+      return ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT
+    case BatchFault.notOne:
+    case BatchFault.count:
+      return ErrorCode.INVALID_RECORD
+    case BatchFault.timestamp:
+      return ErrorCode.INVALID_TIMESTAMP
+    default:
+      return ErrorCode.CORRUPT_MESSAGE
+  }
+}

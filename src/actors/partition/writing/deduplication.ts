@@ -1,0 +1,244 @@
+/**
+ * Drops messages that the partition already has (`ringmq.dedup`). Like the producers' sequences, the table of known
+ * messages is derived from the log alone, so the next leader has the same table.
+ *
+ * ```
+ *  client's batch   a b c     all are new: stored unchanged
+ *                   a b c     all are duplicates: nothing is stored, and the reply has the offset of `a`
+ *                   c d a e   stored as  · d · e
+ * ```
+ * Edge cases and their results:
+ *
+ * - A duplicate arrives before the original is committed. It is detected, because the table covers uncommitted entries
+ *   too. Its reply waits until the original is committed.
+ * - The leader is deposed before the original is committed. Both requests fail with NOT_LEADER. The next leader stores
+ *   the retry if its log lacks the original.
+ * - The leader is deposed after it replied. The original was committed, so it is in the next leader's log and table.
+ * - The log is truncated. The table is truncated at the same offset, and an older message with the same id becomes the
+ *   original again.
+ * - The broker restarts between two snapshots. The table is restored, and the batches after the snapshot are replayed.
+ * - A clock is wrong. A message is a duplicate only if the original is within the TTL by both the broker's clock and
+ *   the messages' timestamps. One wrong clock can therefore store a message twice, but cannot lose it.
+ * - The table is full. The oldest messages are evicted, and their duplicates are stored again.
+ * - An idempotent producer repeats messages in a new batch. A hidden batch consumes the sequence numbers (see
+ *   `repeatedBatch`), so the producer's next batch is in order on every replica.
+ * - A transaction is aborted. Transactional batches are neither compared nor remembered, so they suppress nothing.
+ * - The batch cannot be parsed, or is too large when decompressed. It is stored unchanged, and its messages are not
+ *   remembered.
+ */
+import { Header } from '../../../pending/header.ts'
+import { hash128 } from '../../../base/encoding/murmur3.ts'
+import { Codec, CompressionError, decompress, UnpackedSizeError } from '../../../record/compression.ts'
+import { repeatedBatch } from '../../../record/hidden-batch.ts'
+import {
+  baseTimestampOf,
+  batchHeaderBytes,
+  codecOf,
+  hasProducer,
+  isLogAppendTime,
+  isTransactional,
+  lastOffsetDeltaOf,
+  maxTimestampOf,
+  recordCountOf
+} from '../../../record/record-batch.ts'
+import { frameKept, next, RecordParts, varint } from '../../../record/record-parts.ts'
+import { RecordError } from '../../../record/records.ts'
+import { MessageTable } from './message-table.ts'
+
+const idName = new TextEncoder().encode('ringmq-id')
+/** The maximum decompressed size of a batch. The records that remain after deduplication are stored uncompressed. */
+const unpackedBytesMax = 16 * 1024 * 1024
+
+export interface DedupConfig {
+  /** Identifies a message either by its header `ringmq-id`, or by its key and value. */
+  readonly by: 'id' | 'content'
+  readonly ttlMs: number
+  /** The maximum number of messages to remember. */
+  readonly messagesMax: number
+}
+
+/** The result for a batch that contains duplicates. */
+export interface Repeated {
+  /** The number of dropped messages. */
+  readonly count: number
+  /** The batch to store in place of the client's, or undefined if nothing is stored. */
+  readonly batch: Uint8Array | undefined
+  /**
+   * Set if all messages are duplicates: the offset of the first one's original, and the highest offset of any original.
+   */
+  readonly original: { readonly baseOffset: number, readonly lastOffset: number } | undefined
+}
+
+export type DedupSnapshot = readonly [by: string, messages: Uint8Array]
+
+export class Deduplication {
+  #config: DedupConfig
+  #table: MessageTable
+  readonly #hash = new Uint32Array(4)
+  /** A view of the records that are being read. */
+  #view: DataView = new DataView(new ArrayBuffer(0))
+  readonly #parts = new RecordParts()
+  readonly #header = new Header()
+  /**
+   * The start and end positions of the non-duplicate records in the batch that was read last. The next field holds
+   * their newest timestamp.
+   */
+  readonly #kept: number[] = []
+  #newestMs = -1
+  #firstOffset = -1
+  #lastOffset = -1
+
+  constructor (config: DedupConfig) {
+    this.#config = config
+    this.#table = new MessageTable(config.messagesMax)
+  }
+
+  get size (): number {
+    return this.#table.count
+  }
+
+  configure (config: DedupConfig): void {
+    const { by, messagesMax } = this.#config
+    this.#config = config
+    if (config.by === by && config.messagesMax === messagesMax) return
+    const messages = this.#table.toBytes(Infinity)
+    this.#table = new MessageTable(config.messagesMax)
+    if (config.by === by) this.#table.addBytes(messages)
+  }
+
+  /**
+   * Finds the duplicates in a client's batch and remembers its other messages. The caller must append the resulting
+   * batch at `offset` immediately.
+   * @returns undefined if there are no duplicates, and the batch is to be stored unchanged
+   */
+  take (batch: Uint8Array, offset: number, nowMs: number): Repeated | undefined {
+    const payload = this.#read(batch, offset, nowMs)
+    if (payload === undefined) return undefined
+    const count = recordCountOf(batch, 0) - this.#kept.length / 2
+    if (count === 0) return undefined
+    if (this.#kept.length === 0) {
+      return {
+        count,
+        batch: hasProducer(batch, 0) ? repeatedBatch(batch) : undefined,
+        original: { baseOffset: this.#firstOffset, lastOffset: this.#lastOffset }
+      }
+    }
+    const rest = frameKept(batch, payload, this.#kept, this.#newestMs)
+    // Remember the rewritten batch as followers will read it, because its last record may have a different offset now.
+    this.#table.truncate(offset)
+    this.remember(rest, offset)
+    return { count, batch: rest, original: undefined }
+  }
+
+  /** Remembers the messages of a consumer-visible batch that is in the log. */
+  remember (batch: Uint8Array, offset: number): void {
+    if (!isTransactional(batch, 0)) this.#read(batch, offset, undefined)
+  }
+
+  truncate (end: number): void {
+    this.#table.truncate(end)
+  }
+
+  /** Evicts messages older than the TTL. Call it periodically; expired entries only waste memory. */
+  expire (nowMs: number): void {
+    this.#table.expire(nowMs - this.#config.ttlMs)
+  }
+
+  /** @returns undefined if no message is remembered */
+  snapshot (below: number): DedupSnapshot | undefined {
+    const messages = this.#table.toBytes(below)
+    return messages.length === 0 ? undefined : [this.#config.by, messages]
+  }
+
+  /** Replaces the table with the snapshot's, or with an empty one if `snapshot` is undefined. */
+  restore (snapshot: DedupSnapshot | undefined): void {
+    this.#table = new MessageTable(this.#config.messagesMax)
+    if (snapshot?.[0] === this.#config.by) this.#table.addBytes(snapshot[1])
+  }
+
+  /**
+   * Remembers the messages of a batch.
+   * @param nowMs  the time as of which duplicates are dropped; undefined keeps all messages
+   * @returns the uncompressed records, or undefined if they cannot be parsed, in which case none is remembered
+   */
+  #read (batch: Uint8Array, offset: number, nowMs: number | undefined): Uint8Array | undefined {
+    try {
+      const codec = codecOf(batch, 0)
+      const records = batch.subarray(batchHeaderBytes)
+      const payload = codec === Codec.none ? records : decompress(codec, records, unpackedBytesMax)
+      this.#readRecords(batch, payload, offset, nowMs)
+      return payload
+    } catch (error) {
+      if (!(error instanceof RecordError || error instanceof CompressionError || error instanceof UnpackedSizeError)) {
+        throw error
+      }
+      this.#table.truncate(offset)
+      return undefined
+    }
+  }
+
+  #readRecords (batch: Uint8Array, payload: Uint8Array, offset: number, nowMs: number | undefined): void {
+    this.#view = new DataView(payload.buffer, payload.byteOffset, payload.length)
+    const table = this.#table
+    const parts = this.#parts
+    const count = recordCountOf(batch, 0)
+    const lastDelta = lastOffsetDeltaOf(batch, 0)
+    const baseMs = baseTimestampOf(batch, 0)
+    // For log-append timestamps and records without a timestamp, this header field has the arrival time.
+    const arrivalMs = maxTimestampOf(batch, 0)
+    const hasOwnTimes = !isLogAppendTime(batch, 0)
+    this.#kept.length = 0
+    this.#newestMs = this.#firstOffset = this.#lastOffset = -1
+    let at = 0
+    for (let i = 0; i < count; i++) {
+      const start = at
+      const ownMs = baseMs + parts.read(payload, at)
+      const timeMs = hasOwnTimes && ownMs >= 0 ? ownMs : arrivalMs
+      const delta = varint(payload, parts.deltaAt)
+      if (!(delta >= 0 && delta <= lastDelta)) throw new RecordError('record outside its batch')
+      at = parts.end
+      const isKnown = this.#hashRecord(payload)
+      const place = isKnown && nowMs !== undefined ? table.find(this.#hash) : -1
+      if (place >= 0 && this.#isWithin(table.timeAt(place), timeMs) && this.#isWithin(table.timeAt(place), nowMs!)) {
+        const original = table.offsetAt(place)
+        if (i === 0) this.#firstOffset = original
+        this.#lastOffset = Math.max(this.#lastOffset, original)
+        continue
+      }
+      if (isKnown) table.add(this.#hash, offset + delta, timeMs)
+      this.#kept.push(start, at)
+      this.#newestMs = Math.max(this.#newestMs, timeMs)
+    }
+    if (at !== payload.length) throw new RecordError('more bytes than records')
+  }
+
+  #isWithin (a: number, b: number): boolean {
+    return Math.abs(a - b) <= this.#config.ttlMs
+  }
+
+  /** Hashes the record that was parsed last into {@link #hash}. Returns false if the record has no id to hash. */
+  #hashRecord (payload: Uint8Array): boolean {
+    const { keyAt, headersAt } = this.#parts
+    if (this.#config.by === 'content') hash128(this.#view, keyAt, headersAt, this.#hash)
+    return this.#config.by === 'content' || this.#hashId(payload, headersAt)
+  }
+
+  #hashId (payload: Uint8Array, headersAt: number): boolean {
+    const header = this.#header
+    header.bytes = payload
+    let isFound = false
+    let left = varint(payload, headersAt)
+    for (let at = next; left > 0; left--) {
+      header.nameBytes = varint(payload, at)
+      header.nameAt = next
+      header.valueBytes = varint(payload, header.nameAt + header.nameBytes)
+      header.valueAt = next
+      at = next + Math.max(0, header.valueBytes)
+      if (!(header.nameBytes >= 0 && at <= this.#parts.end)) throw new RecordError('header longer than its record')
+      if (header.valueBytes <= 0 || !header.is(idName)) continue
+      hash128(this.#view, header.valueAt, at, this.#hash)
+      isFound = true
+    }
+    return isFound
+  }
+}

@@ -1,0 +1,46 @@
+/**
+ * Serves {@link FenceSlots}. The leader keeps no waiting requests: until the fence is committed it responds with a
+ * retriable error.
+ */
+import { ErrorCode } from '../../../domain/error-code.ts'
+import { RowState } from '../../../pending/rows.ts'
+import { slotFenceBatch } from '../../../record/control-record.ts'
+import type { Replica } from '../../../replica/replica.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import type { Pending } from '../../pending/pending.ts'
+import type { ClientOffsets } from '../reading/client-offsets.ts'
+import { type FenceSlots, rejection, type SlotsFenced } from '../messages.ts'
+import type { PartitionState } from '../partition-state.ts'
+
+export interface FencingParts {
+  readonly replica: Replica
+  readonly state: PartitionState
+  readonly offsets: ClientOffsets
+  readonly pending: Pending
+}
+
+/** @param writeProblem  the error code that explains why this replica cannot write, or NONE */
+export function fenceSlots (request: FenceSlots, writeProblem: number, parts: FencingParts, out: Outbox): void {
+  const { replica, state, offsets, pending: { store } } = parts
+  const { generation, replyTo, correlation } = request
+  if (writeProblem !== ErrorCode.NONE) return out.tell(replyTo, rejection(request, writeProblem))
+  const end = offsets.readableEnd
+  const isCommitted = (): boolean => state.slotFence?.isCommitted(end) ?? true
+  if (generation > (state.slotFence?.generation ?? 0) && isCommitted()) {
+    state.fence(replica.append(slotFenceBatch(generation), out) - 1, generation)
+  }
+  // The count of pending messages must include all that were put before the fence.
+  const isCounted = state.pendingFrom === undefined || (store !== undefined && store.end >= end)
+  if (!isCommitted() || !isCounted || !replica.established) {
+    return out.tell(replyTo, rejection(request, ErrorCode.OFFSET_NOT_AVAILABLE))
+  }
+  out.tell<SlotsFenced>(replyTo, {
+    kind: 'slots-fenced',
+    correlation,
+    errorCode: ErrorCode.NONE,
+    startOffset: offsets.reportedStart,
+    endOffset: offsets.visibleEnd(end),
+    pending: store === undefined ? 0 : store.rows.count - store.rows.countIn(RowState.schedule),
+    hasOpenTransaction: (state.transactions?.lastStableOffset(end) ?? Infinity) < end
+  })
+}

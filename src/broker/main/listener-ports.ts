@@ -1,0 +1,138 @@
+/** Reserves the ports of all listeners before the threads listen on them, and derives the advertised addresses. */
+import { hostname } from 'node:os'
+import type { AdvertisedListener } from '../../actors/controller/messages.ts'
+import { formatAddress, isWildcard, parseAddress } from '../../base/address.ts'
+import type { BrokerConfig } from '../../config/config.ts'
+import { defaultJobsListenerName, defaultListenerName } from '../../config/listener-names.ts'
+import { type ListenerConfig, listenersOf } from '../../config/listeners.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { claimSharing, holdPort, reservePort } from '../../net/listener.ts'
+import { jobsPortTaken } from '../log-lines/jobs-port.ts'
+
+const portMax = 65_535
+
+export interface ReservedListener {
+  readonly config: ListenerConfig
+  readonly port: number
+  /** The port of each thread; empty if the threads have no addresses of their own. */
+  readonly threadPorts: readonly number[]
+  /** Whether the broker runs without this listener if another program takes its port. */
+  readonly isOptional: boolean
+  /** Whether only one thread may listen, because another broker may be about to use the port. */
+  readonly isExclusive?: boolean
+}
+
+export interface ReserveOptions {
+  readonly threads: number
+  /** Whether the broker may start without `jobs_port`. */
+  readonly mayMissJobs: boolean
+  /** Collects the holds and claims on ports, because seconds may pass before the threads listen on them. */
+  readonly heldPorts: DisposableStack
+  readonly logger: Logger
+}
+
+/**
+ * The setting or listener that has each port. Threads listen with `SO_REUSEPORT`, so the system would let two listeners
+ * share a port, and a client could be served under the policy of the wrong one.
+ */
+type Owners = Map<number | undefined, string>
+
+/** Returns the listeners, beginning with `default`. An optional listener whose port is taken is left out. */
+export async function reserveListeners (config: BrokerConfig, options: ReserveOptions): Promise<ReservedListener[]> {
+  const { threads, mayMissJobs, heldPorts, logger } = options
+  const listeners = listenersOf(config)
+  const owners: Owners = new Map([[parseAddress(config.raftAddr)?.port, 'raft_addr']])
+  for (const listener of listeners.toReversed()) owners.set(listener.bind.port, ownerName(listener))
+  const reserved: ReservedListener[] = []
+  for (const listener of listeners) {
+    const { name, bind } = listener
+    const isOptional = mayMissJobs && name === defaultJobsListenerName
+    const reserve = async (wanted: number): Promise<number> => {
+      const port = await reserveOne(bind.host, wanted, owners).catch(error => {
+        throw explained(error, listener, wanted)
+      })
+      owners.set(port, ownerName(listener))
+      if (wanted === 0) heldPorts.use(holdPort(bind.host, port))
+      return port
+    }
+    try {
+      if (bind.port !== 0 && owners.get(bind.port) !== ownerName(listener)) {
+        throw Object.assign(new Error(`${owners.get(bind.port)} has it`), { code: 'EADDRINUSE', port: bind.port })
+      }
+      // Brokers on one machine get their own Kafka ports, but often keep the default port for jobs. The claim comes
+      // first, so that a broker that has just given it up is already listening when the port is checked. With two
+      // threads, only one listens anyway.
+      const isExclusive = listener.protocol === 'jobs' && bind.port !== 0 && threads > 2 &&
+        heldPorts.use(await claimSharing(bind.port)) === undefined
+      const port = await reserve(bind.port)
+      const threadPorts: number[] = []
+      for (const wanted of wantedThreadPorts(listener, threads, owners)) threadPorts.push(await reserve(wanted))
+      reserved.push({ config: listener, port, threadPorts, isOptional, isExclusive })
+    } catch (error) {
+      if (!isOptional || (error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
+      logger.warn({ port: bind.port }, jobsPortTaken)
+    }
+  }
+  return reserved
+}
+
+/** Returns the addresses to which the clients of a listener are told to connect. */
+export function advertisedAddresses ({ config, port: bound, threadPorts }: ReservedListener): AdvertisedListener {
+  const { name, bind, advertised, threadPort } = config
+  const port = advertised.port !== 0 ? advertised.port : bound
+  return {
+    name,
+    host: advertised.host !== '' ? advertised.host : isWildcard(bind.host) ? hostname() : bind.host,
+    port,
+    // If the listener's port is mapped to another advertised port, the thread ports that follow it are assumed to be
+    // mapped by the same offset. That does not apply to ports that the system chose, which are not consecutive.
+    threadPorts: threadPort === 0 && bind.port !== 0 ? threadPorts.map(own => own + port - bound) : threadPorts
+  }
+}
+
+const ownerName = ({ name }: ListenerConfig): string =>
+  name === defaultListenerName ? 'bind_port' : name === defaultJobsListenerName ? 'jobs_port' : `listener ${name}`
+
+async function reserveOne (host: string, wanted: number, owners: Owners): Promise<number> {
+  for (;;) {
+    const port = await reservePort(host, wanted)
+    // The system may choose a port that the broker already plans to use, because nothing listens on it yet.
+    if (wanted !== 0 || !owners.has(port)) return port
+  }
+}
+
+/** Names the entry of `listeners` in an error. The command line explains the errors of the two default listeners. */
+function explained (error: NodeJS.ErrnoException, { name, bind: { host } }: ListenerConfig, port: number): Error {
+  if (name === defaultListenerName || name === defaultJobsListenerName) return error
+  const reason = error.code === 'EADDRINUSE' ? 'another program listens there' : error.message
+  return new Error(
+    `listener ${name} cannot use ${formatAddress({ host, port })}: ${reason}; choose another address in listeners`,
+    { cause: error }
+  )
+}
+
+/** Returns the port that each thread needs, or 0 for any. */
+function wantedThreadPorts (
+  { bind, advertised, threadPort }: ListenerConfig,
+  threads: number,
+  owners: Owners
+): number[] {
+  if (threadPort === undefined || threads === 1) return []
+  const first = threadPort === 0 && bind.port !== 0 ? bind.port + 1 : threadPort
+  const wanted = Array.from({ length: threads }, (_, thread) => first === 0 ? 0 : first + thread)
+  const unusable = wanted.find(port => port > portMax || (port !== 0 && owners.has(port)))
+  if (unusable !== undefined) {
+    const problem = unusable > portMax ? `the last port is ${portMax}` : `${owners.get(unusable)} has it`
+    throw new Error(
+      `the threads need the ports ${first} to ${wanted.at(-1)}, but not ${unusable}, as ${problem}; ` +
+        'choose others with thread_port'
+    )
+  }
+  if (threadPort === 0 && advertised.port + threads > portMax) {
+    throw new Error(
+      `clients would find the threads after port ${advertised.port}, and the last port is ${portMax}; ` +
+        'choose another advertised_port, or thread_port'
+    )
+  }
+  return wanted
+}

@@ -1,0 +1,79 @@
+/**
+ * Opens the data folder under the broker's security mode. A broker that has run with `on` must not start with a lower
+ * mode by accident, for example because a deployment has lost a variable. The file `meta/secured` records such a run;
+ * only its presence counts.
+ */
+import { join } from 'node:path'
+import type { BrokerConfig } from '../../config/config.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { cryptoRandom } from '../../base/prng.ts'
+import { replaceWhole } from '../../disk/checked-file.ts'
+import { DataDirectory } from '../../disk/data-directory.ts'
+import { type Disk, diskQuotas, RealDisk } from '../../disk/disk.ts'
+import { makePrivate } from '../../disk/private-folder.ts'
+import { reportingDisk } from '../../disk/reporting-disk.ts'
+
+export interface OpenDirectoryOptions {
+  readonly config: Pick<BrokerConfig, 'dataDir' | 'securityMode'>
+  /** Whether the operator has confirmed a lower mode than that of the last run. */
+  readonly lowerSecurity: boolean
+  /** The size of libuv's thread pool. */
+  readonly poolSize: number
+  readonly threads: number
+  readonly logger: Logger
+}
+
+const recordText = 'This broker has run with security.mode on. A start with a lower mode needs --lower-security.\n'
+
+/** @throws Error  as {@link DataDirectory.open}, or if the mode is lower than before and that is not confirmed */
+export async function openDirectory (options: OpenDirectoryOptions): Promise<DataDirectory> {
+  const { config: { dataDir, securityMode }, poolSize, threads, logger } = options
+  const isPrivate = securityMode !== 'off'
+  // A failure to open the folder ends the start with an error line of its own.
+  let isOpen = false
+  const disk = reportingDisk(new RealDisk(diskQuotas(poolSize, threads), undefined, { isPrivate }), {
+    error: (...line) => isOpen && logger.error(...line)
+  })
+  const directory = await DataDirectory.open({ path: dataDir, disk, random: cryptoRandom, lock: true })
+  try {
+    await recordMode(disk, directory.metaFolder, options)
+    const failure = isPrivate ? await makePrivate(dataDir) : undefined
+    if (failure !== undefined) {
+      logger.warn(
+        { reason: failure.message },
+        "other users of this machine may read files in data_dir; make the broker's user their owner"
+      )
+    }
+    isOpen = true
+    return directory
+  } catch (error) {
+    // No log has been opened, so the last run's stop is as clean as it was.
+    await directory.close(directory.cleanStop)
+    throw error
+  }
+}
+
+async function recordMode (
+  disk: Disk,
+  metaFolder: string,
+  { config: { dataDir, securityMode }, lowerSecurity, logger }: OpenDirectoryOptions
+): Promise<void> {
+  const path = join(metaFolder, 'secured')
+  const wasOn = await disk.stat(path) !== undefined
+  if (wasOn && securityMode !== 'on') {
+    if (!lowerSecurity) {
+      throw new Error(
+        `the broker in ${dataDir} has run with security.mode on, and ${securityMode} would let anyone in; ` +
+          'start it with --security on, or confirm the change once with --lower-security'
+      )
+    }
+    logger.warn({ mode: securityMode }, 'security was lowered: the broker accepts clients that do not log in')
+    await disk.remove(path)
+    await disk.syncFolder(metaFolder)
+    return
+  }
+  if (lowerSecurity) {
+    logger.warn({}, '--lower-security is not needed; remove it, or a lost setting will open the broker')
+  }
+  if (securityMode === 'on' && !wasOn) await replaceWhole(disk, path, [new TextEncoder().encode(recordText)])
+}

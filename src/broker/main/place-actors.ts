@@ -1,0 +1,76 @@
+/** Places the permanent actors of a broker on its threads. */
+import type { BrokerConfig } from '../../config/config.ts'
+import type { ThreadIndex } from '../../base/ids.ts'
+import { raftAddresses } from '../../discovery/newcomer.ts'
+import { canSharePort } from '../../net/listener.ts'
+import type { ActorSpec, Placer } from '../../runtime/program.ts'
+import {
+  controllerName,
+  groupsName,
+  jobsThread,
+  listenerName,
+  peersName,
+  type ReactorSpec,
+  threadListenerName,
+  votesName,
+  wheelName
+} from '../actor-specs.ts'
+import type { ReservedListener } from './listener-ports.ts'
+
+type Placed = [name: string, spec: ReactorSpec, thread?: number]
+
+/** The order of placement must give the actors the ids that actor-specs.ts computes. */
+export async function placeActors (
+  placer: Placer,
+  config: BrokerConfig,
+  listeners: readonly ReservedListener[],
+  threads: number
+): Promise<void> {
+  const sharing = canSharePort ? threads : 1
+  const raft = raftAddresses(config)
+  const place = async ([name, spec, thread = 0]: Placed): Promise<void> => {
+    await placer.place(name, spec as ActorSpec, thread as ThreadIndex)
+  }
+  // The controller reads its vote as soon as it runs, so `votes` goes first. Listeners wait for the metadata
+  // themselves.
+  await place([votesName, { type: 'votes' }])
+  const others: Placed[] = [
+    [controllerName, { type: 'controller' }],
+    [groupsName, { type: 'groups' }],
+    ...onThreads(threads, thread => [wheelName(thread), { type: 'wheel' }, thread]),
+    ...raft === undefined ? [] : onThreads(threads, thread => [
+      peersName(thread),
+      { type: 'peers', listen: thread < sharing ? { ...raft.bind, reusePort: sharing > 1 } : undefined },
+      thread
+    ]),
+    ...listeners.flatMap(listener => listenerActors(listener, listeningThreads(listener, threads)))
+  ]
+  await Promise.all(others.map(place))
+}
+
+/** Returns the threads that listen on the listener's own port. */
+function listeningThreads ({ config, isExclusive }: ReservedListener, threads: number): number[] {
+  const all = Array.from({ length: threads }, (_, thread) => thread)
+  const wanted = config.protocol === 'jobs' && threads > 1 ? all.filter(thread => thread !== jobsThread) : all
+  return canSharePort && isExclusive !== true ? wanted : wanted.slice(0, 1)
+}
+
+function listenerActors ({ config, port, threadPorts, isOptional }: ReservedListener, sharing: number[]): Placed[] {
+  const { name, bind: { host } } = config
+  const spec = { type: 'listener', name, host } as const
+  return [
+    ...sharing.map((thread, index): Placed => [
+      listenerName(name, thread),
+      { ...spec, port, reusePort: sharing.length > 1, optional: isOptional, isFirst: index === 0 },
+      thread
+    ]),
+    ...threadPorts.map((port, thread): Placed => [
+      threadListenerName(name, thread),
+      { ...spec, port, reusePort: false, ofThread: true },
+      thread
+    ])
+  ]
+}
+
+const onThreads = (count: number, actorOf: (thread: number) => Placed): Placed[] =>
+  Array.from({ length: count }, (_, thread) => actorOf(thread))

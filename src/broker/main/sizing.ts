@@ -1,0 +1,126 @@
+/**
+ * Fits the broker's threads, caches and heaps to the cores and memory of its machine or container. Settings that were
+ * given are never changed. docs/operations/sizing.md states the rules for operators.
+ */
+import { availableParallelism, totalmem } from 'node:os'
+import { type BrokerConfig, brokerConfig, type SettingName, settings } from '../../config/config.ts'
+import { formatBytes } from '../../base/text/units.ts'
+import { isSoftMemoryLimit } from '../../linux/soft-memory-limit.ts'
+import { threadsMax } from '../../runtime/actors/placement.ts'
+import { usualHeapBytes } from '../reactor/thread-budgets.ts'
+
+const mib = 2 ** 20
+/** The memory that the defaults allow for each thread, and once more for the rest of the process. */
+const allowanceBytes = 128 * mib
+/** What the process and each of its threads need under load, without caches and state. */
+const processBytes = 112 * mib
+const threadBytes = 48 * mib
+/** The least cache with which a thread that carries the whole load keeps its speed. */
+const threadWriteCacheBytes = 4 * mib
+const threadReadCacheBytes = 16 * mib
+const cleanerBytesMin = 32 * mib
+/** Nearly all allocations are garbage within milliseconds, so V8's default of 48 MiB would be wasted. */
+const maxYoungGenerationSizeMb = 12
+
+/** The most compaction rounds that run at a time, on all threads together. */
+export const cleanerRoundsMax = 2
+
+export interface Machine {
+  /** The cores that the process may use, within its affinity and CPU quota. */
+  readonly cores: number
+  /** The memory limit, or the machine's memory if there is none. */
+  readonly memoryBytes: number
+  readonly limit: 'none' | 'soft' | 'hard'
+}
+
+export interface Sizing {
+  /** The configuration with its defaults fitted. */
+  readonly config: BrokerConfig
+  readonly defaults: BrokerConfig
+  readonly threads: number
+  readonly memoryBytes: number
+  readonly resourceLimits: { readonly maxOldGenerationSizeMb: number, readonly maxYoungGenerationSizeMb: number }
+  /** Says how the number of threads was chosen. */
+  readonly explanation: string
+  /** Set if the broker may not fit into its memory. */
+  readonly warning: string | undefined
+}
+
+/** @param limitBytes  without a limit this is 0, or a number near 2^63 or 2^64 */
+export function thisMachine (limitBytes = process.constrainedMemory()): Machine {
+  const cores = availableParallelism()
+  // The total is 0 where the system hides it.
+  const totalBytes = totalmem() || Number.MAX_SAFE_INTEGER
+  if (limitBytes === 0 || limitBytes > totalBytes) return { cores, memoryBytes: totalBytes, limit: 'none' }
+  return { cores, memoryBytes: limitBytes, limit: isSoftMemoryLimit(limitBytes) ? 'soft' : 'hard' }
+}
+
+export function sizeBroker (wanted: BrokerConfig, isGiven: (name: SettingName) => boolean, machine: Machine): Sizing {
+  const { memoryBytes, limit } = machine
+  const [threads, reason] = chooseThreads(wanted, machine)
+  const usual = brokerConfig()
+  const fitted = fitCaches(usual, threads, memoryBytes)
+  const config = {
+    ...wanted,
+    ...Object.fromEntries(Object.entries(fitted).filter(([name]) => !isGiven(name as SettingName)))
+  }
+  // The limit is not divided, because one thread may hold nearly all state, such as the job queue's.
+  const heapBytes = limit === 'hard' ? Math.min(usualHeapBytes, memoryBytes) : usualHeapBytes
+  return {
+    config,
+    defaults: { ...usual, ...fitted },
+    threads,
+    memoryBytes,
+    resourceLimits: { maxOldGenerationSizeMb: Math.floor(heapBytes / mib), maxYoungGenerationSizeMb },
+    explanation: `using ${counted(threads, 'thread')}, ${reason}`,
+    warning: shortage(config, threads, isGiven, machine)
+  }
+}
+
+function chooseThreads ({ dataDir, threads }: BrokerConfig, machine: Machine): [threads: number, reason: string] {
+  if (dataDir === 'memory') return [1, 'because the data is in memory']
+  const [cores, memory] = [counted(machine.cores, 'core'), memoryText(machine)]
+  if (threads > 0) return [threads, `as configured, with ${cores} and ${memory}`]
+  const fitting = Math.max(1, Math.floor(machine.memoryBytes / allowanceBytes) - 1)
+  if (fitting < Math.min(machine.cores, threadsMax)) return [fitting, `because no more fit into ${memory} (${cores})`]
+  if (machine.cores > threadsMax) return [threadsMax, `which is the maximum, with ${cores} and ${memory}`]
+  return [machine.cores, `one for each core, with ${memory}`]
+}
+
+function fitCaches (usual: BrokerConfig, threads: number, memoryBytes: number): Partial<BrokerConfig> {
+  const part = (divisor: number): number => Math.ceil(memoryBytes / divisor / mib) * mib
+  const writeBytes = Math.max(usual.performanceWriteCacheBytes, threads * threadWriteCacheBytes)
+  const readBytes = Math.max(usual.performanceReadCacheBytes, threads * threadReadCacheBytes)
+  return {
+    performanceWriteCacheBytes: Math.min(writeBytes, part(16)),
+    performanceReadCacheBytes: Math.min(readBytes, part(8)),
+    logCleanerMemoryBytes: Math.min(usual.logCleanerMemoryBytes, Math.max(cleanerBytesMin, part(8)))
+  }
+}
+
+function shortage (
+  config: BrokerConfig,
+  threads: number,
+  isGiven: (name: SettingName) => boolean,
+  machine: Machine
+): string | undefined {
+  const needs: Array<[SettingName, number]> = [
+    ['threads', threads * threadBytes],
+    ['performanceWriteCacheBytes', config.performanceWriteCacheBytes],
+    ['performanceReadCacheBytes', config.performanceReadCacheBytes],
+    ['logCleanerMemoryBytes', Math.min(threads, cleanerRoundsMax) * config.logCleanerMemoryBytes]
+  ]
+  const neededBytes = needs.reduce((sum, [, bytes]) => sum + bytes, processBytes)
+  if (neededBytes <= machine.memoryBytes) return undefined
+  const keys = needs.filter(([name]) => name === 'threads' ? threads > 1 : isGiven(name))
+    .sort(([, a], [, b]) => b - a)
+    .map(([name]) => settings[name].key)
+  return `with ${counted(threads, 'thread')} and full caches the broker needs about ${formatBytes(neededBytes)}, ` +
+    `but has ${memoryText(machine)}, so the system may kill it; give it more memory` +
+    (keys.length === 0 ? '' : `, or lower ${keys.join(' or ')}`)
+}
+
+const memoryText = ({ memoryBytes, limit }: Machine): string =>
+  limit === 'none' ? `${formatBytes(memoryBytes)} of memory` : `a memory limit of ${formatBytes(memoryBytes)}`
+
+const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`

@@ -1,0 +1,104 @@
+/**
+ * Runs the compaction rounds of one reactor thread, one at a time and in arrival order. A round also needs one of the
+ * broker's few slots, which bounds the memory of all key maps. It runs on a thread of its own, so that
+ * recovery scans never queue behind it.
+ */
+import { Cleaning, type CleaningLimits } from '../../log/compaction/cleaning.ts'
+import type { Cleaner, CleanerTurn, StopFlag } from '../../log/compaction/round.ts'
+import type { Offload } from '../../runtime/threads/offload.ts'
+import type { SharedSlots } from '../../runtime/threads/shared-slots.ts'
+import type { ErrorLine } from './cleaner-job.ts'
+import type { ReactorPorts } from '../reactor/reactor-ports.ts'
+
+const pollMs = 50
+/** The thread holds the key map between the steps of a round, so it must outlast a slow swap. */
+const offloadLimits = { threadsMax: 1, queueMax: 1, idleMs: 120_000 }
+
+export interface CleanerQueueOptions extends Pick<CleaningLimits, 'memoryBytes' | 'bytesPerSecond'> {
+  readonly ports: Pick<ReactorPorts, 'disk' | 'diskIsShared' | 'clock' | 'random' | 'sleep' | 'log'>
+  readonly slots: SharedSlots
+  /** Whether only their owner may read the files that another thread writes for a round. */
+  readonly isPrivate?: boolean
+}
+
+interface Waiting {
+  readonly stop: StopFlag
+  readonly resolve: (turn: CleanerTurn | undefined) => void
+}
+
+export class CleanerQueue {
+  readonly #options: CleanerQueueOptions
+  /** Each log has at most one round here. */
+  #waiting: Waiting[] = []
+  #isPolling = false
+  #isBusy = false
+  #pool: Offload | undefined
+
+  constructor (options: CleanerQueueOptions) {
+    this.#options = options
+  }
+
+  readonly cleaner: Cleaner = async stop =>
+    await new Promise(resolve => {
+      this.#waiting.push({ stop, resolve })
+      if (!this.#isPolling) this.#poll()
+    })
+
+  /** Call it after all logs have closed. */
+  async close (): Promise<void> {
+    await this.#pool?.close()
+  }
+
+  /** Polls while rounds wait, because neither a stop nor another thread's release of a slot sends a signal. */
+  async #poll (): Promise<void> {
+    this.#isPolling = true
+    for (this.#admit(); this.#waiting.length > 0; this.#admit()) await this.#options.ports.sleep(pollMs)
+    this.#isPolling = false
+  }
+
+  #admit (): void {
+    for (const { stop, resolve } of this.#waiting) if (stop[0] === 1) resolve(undefined)
+    this.#waiting = this.#waiting.filter(({ stop }) => stop[0] !== 1)
+    if (this.#isBusy || this.#waiting.length === 0 || !this.#options.slots.take()) return
+    this.#isBusy = true
+    const { stop, resolve } = this.#waiting.shift()!
+    const { memoryBytes, bytesPerSecond, ports } = this.#options
+    const limits = { memoryBytes, bytesPerSecond, seed: ports.random.uint32(), stop }
+    const steps = ports.diskIsShared ? this.#offloaded(limits) : new Cleaning(limits, ports)
+    resolve({
+      map: request => steps.map(request),
+      copy: inputs => steps.copy(inputs),
+      end: async () => {
+        // If the thread has died, its key map is gone too.
+        await steps.end().catch(() => {})
+        this.#release()
+      }
+    })
+  }
+
+  async #release (): Promise<void> {
+    const { slots, ports } = this.#options
+    const isContended = slots.areAllTaken
+    slots.release()
+    // Other threads may be polling for the slot, and must get their chance before this one takes it again.
+    if (isContended) await ports.sleep(2 * pollMs)
+    this.#isBusy = false
+    this.#admit()
+  }
+
+  #offloaded (limits: CleaningLimits): CleanerTurn {
+    const url = new URL(`./cleaner-job${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
+    const run = async <Result>(step: string, data?: unknown): Promise<Result> => {
+      // The import is repeated each time, so that a failure for lack of file descriptors is not kept.
+      const { Offload } = await import('../../runtime/threads/offload.ts')
+      return await (this.#pool ??= new Offload(offloadLimits)).run(url, step, data)
+    }
+    return {
+      map: request => run('map', { limits, request, isPrivate: this.#options.isPrivate === true }),
+      copy: inputs => run('copy', inputs),
+      end: async () => {
+        for (const line of await run<ErrorLine[]>('end')) this.#options.ports.log.logger.error(...line)
+      }
+    }
+  }
+}

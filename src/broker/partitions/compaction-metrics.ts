@@ -1,0 +1,30 @@
+/** Turns the state of a thread's compacted partitions, and the outcomes of their rounds, into metrics. */
+import { Partition } from '../../actors/partition/partition.ts'
+import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import type { RoundOutcome } from '../../log/compaction/round.ts'
+import type { Actor } from '../../runtime/actor.ts'
+
+/** Updates the gauges. @param actors  the actors of all partitions of the thread */
+export function measureCompaction (row: MetricRow, actors: Iterable<Actor>): void {
+  let [dirtyShare, tombstones, awaitingMember] = [0, 0, 0]
+  for (const actor of actors) {
+    const status = actor instanceof Partition ? actor.compactionStatus : undefined
+    if (status === undefined) continue
+    dirtyShare = Math.max(dirtyShare, status.dirtyShare)
+    tombstones += status.tombstones
+    if (status.awaitsMember) awaitingMember++
+  }
+  row.set(metrics.compactionDirtyRatio, dirtyShare)
+  row.set(metrics.compactionTombstones, tombstones)
+  row.set(metrics.compactionAwaitingMember, awaitingMember)
+}
+
+export function countRound (row: MetricRow, outcome: RoundOutcome, wallMs: number): void {
+  if (outcome.state === 'stopped') return
+  if (outcome.state !== 'done') return row.add(metrics.compactionFailedRounds)
+  row.add(metrics.compactionRounds)
+  row.add(metrics.compactionSeconds, outcome.tookMs / 1000)
+  // A gap can be larger than the batch that it replaces, and a counter must not fall.
+  row.add(metrics.compactionRemovedBytes, Math.max(0, outcome.bytesBefore - outcome.bytesAfter))
+  row.set(metrics.compactionLastRound, wallMs / 1000)
+}

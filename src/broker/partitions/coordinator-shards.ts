@@ -1,0 +1,107 @@
+/** Creates the coordinator shards, which run in place of ordinary partitions in the group and transaction topics. */
+import { partitionBytesMax } from '../../actors/groups/group-config.ts'
+import { GroupCoordinator } from '../../actors/groups/group-coordinator.ts'
+import type { GroupEntry } from '../../actors/groups/group-entry.ts'
+import { GroupTable } from '../../actors/groups/group-table.ts'
+import { isGroupMessage } from '../../actors/groups/messages.ts'
+import { CoordinatorShard, type CoordinatorShardOptions } from '../../actors/shard/coordinator-shard.ts'
+import { isTransactionMessage } from '../../actors/transactions/messages.ts'
+import { TransactionCoordinator, type TransactionCounts } from '../../actors/transactions/transaction-coordinator.ts'
+import type { TransactionEntry } from '../../actors/transactions/transaction-entry.ts'
+import { TransactionTable } from '../../actors/transactions/transaction-table.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { BrokerConfig } from '../../config/config.ts'
+import type { ActorId } from '../../base/ids.ts'
+import { groupsTopic, transactionsTopic } from '../../domain/internal-topics.ts'
+import type { RandomSource } from '../../base/prng.ts'
+import { LogEntries } from '../../replica/log-entries.ts'
+import { groupConfig } from './partition-config.ts'
+
+/** The state that is derived from the log of a coordinator's partition. */
+export type CoordinatedEntries = LogEntries<GroupEntry, GroupTable> | LogEntries<TransactionEntry, TransactionTable>
+export type Shard =
+  CoordinatorShard<GroupEntry, GroupTable, GroupCoordinator> |
+  CoordinatorShard<TransactionEntry, TransactionTable, TransactionCoordinator>
+
+/**
+ * @param holds  see `heldBy`
+ * @returns undefined for an ordinary partition
+ */
+export function coordinatedEntries (holds: string | undefined): CoordinatedEntries | undefined {
+  switch (holds) {
+    case groupsTopic.holds:
+      return new LogEntries<GroupEntry, GroupTable>(new GroupTable())
+    case transactionsTopic.holds:
+      return new LogEntries<TransactionEntry, TransactionTable>(new TransactionTable())
+    default:
+      return undefined
+  }
+}
+
+export interface ShardParts {
+  readonly config: BrokerConfig
+  readonly random: RandomSource
+  readonly clock: Clock
+  /** The network actor of this thread. */
+  readonly network: ActorId
+}
+
+export function openShard (
+  entries: CoordinatedEntries,
+  options: Omit<CoordinatorShardOptions<never, never, never>, 'entries' | 'coordinate' | 'takes' | 'needsNoLog'>,
+  { config, random, clock, network }: ShardParts
+): Shard {
+  const { controller, partition, replica, topicId } = options
+  const wallMs = (): number => clock.wallMs()
+  if (isOfGroups(entries)) {
+    return new CoordinatorShard({
+      ...options,
+      entries,
+      coordinate: (host, inheritedAtMs) => new GroupCoordinator({
+        controller,
+        random,
+        wallMs,
+        inheritedAtMs,
+        config: { ...groupConfig(config), bytesMax: partitionBytesMax },
+        place: { topicId, partition, network },
+        table: host.machine,
+        decisions: host
+      }),
+      takes: isGroupMessage,
+      // A heartbeat only keeps its member alive and writes nothing to the log.
+      needsNoLog: ({ kind }) => kind === 'heartbeat'
+    })
+  }
+  return new CoordinatorShard({
+    ...options,
+    entries,
+    coordinate: (host, inheritedAtMs) => new TransactionCoordinator({
+      controller,
+      network,
+      term: replica.term,
+      config: { timeoutMsMax: config.transactionTimeoutMsMax },
+      wallMs,
+      inheritedAtMs,
+      table: host.machine,
+      decisions: host
+    }),
+    takes: isTransactionMessage,
+    needsNoLog: () => false
+  })
+}
+
+function isOfGroups (entries: CoordinatedEntries): entries is LogEntries<GroupEntry, GroupTable> {
+  return entries.machine instanceof GroupTable
+}
+
+const noTransactions: TransactionCounts = { open: 0, oldestAt: Infinity, committed: 0, aborted: 0 }
+
+/** Returns the counts of the shard's transactions. Each ended transaction is reported by only one call. */
+export function takeTransactionCounts ({ coordinator }: Shard): TransactionCounts {
+  return coordinator instanceof TransactionCoordinator ? coordinator.takeCounts() : noTransactions
+}
+
+/** Returns the number of members in the groups that the shard coordinates. */
+export function membersOf ({ coordinator }: Shard): number {
+  return coordinator instanceof GroupCoordinator ? coordinator.memberCount : 0
+}

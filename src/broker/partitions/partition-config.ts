@@ -1,0 +1,123 @@
+/** Works out the configuration of a partition and its log from the broker's configuration and the topic's settings. */
+import type { BrokerConfig } from '../../config/config.ts'
+import { heldBy, isInternal, jobsTopic } from '../../domain/internal-topics.ts'
+import { dedupMessagesMax, hasCleanupPolicy, topicSetting } from '../../config/topic-config.ts'
+import type { GroupConfig } from '../../actors/groups/group-config.ts'
+import type { CompactionConfig, PartitionConfig } from '../../actors/partition/messages.ts'
+import type { LogConfig } from '../../log/log.ts'
+import { Codec } from '../../record/compression.ts'
+
+type TopicConfig = Readonly<Record<string, string>>
+
+/** The same minimum as for `log.index_interval_bytes`. */
+const indexIntervalBytesMin = 64
+/**
+ * The segments of the job queue are small: only closed segments are removed, and jobs need two segments of free space.
+ */
+const jobsSegmentBytesMax = 32 << 20
+
+/**
+ * Returns the topic's value of a numeric setting, or else the broker's. Values above 2^53, which Kafka uses for
+ * "never", become the largest safe integer. Earlier versions stored spellings such as `0x10`; `Number` reads them as
+ * those versions did.
+ */
+function number (config: BrokerConfig, topic: TopicConfig, name: string): number {
+  const { fallback } = topicSetting(name)!
+  const value = Number(topic[name] ?? (typeof fallback === 'string' ? fallback : config[fallback.setting]))
+  return Math.min(value, Number.MAX_SAFE_INTEGER)
+}
+
+/** @param topic  the topic's own settings, which override the broker's */
+export function logConfig (config: BrokerConfig, topic: TopicConfig): LogConfig {
+  const keepsAll = !hasCleanupPolicy(topic, 'delete')
+  const isCompacted = hasCleanupPolicy(topic, 'compact')
+  // Only closed segments are compacted, so the maximum lag also limits how long a segment stays open.
+  const lagMsMax = isCompacted ? number(config, topic, 'max.compaction.lag.ms') : Infinity
+  const holdsJobs = heldBy({ config: topic }) === jobsTopic.holds
+  return {
+    ...flushing(config, topic),
+    segmentBytesMax: Math.min(number(config, topic, 'segment.bytes'), holdsJobs ? jobsSegmentBytesMax : Infinity),
+    segmentMs: Math.min(number(config, topic, 'segment.ms'), lagMsMax),
+    indexIntervalBytes: Math.max(indexIntervalBytesMin, number(config, topic, 'index.interval.bytes')),
+    retentionMs: keepsAll ? -1 : number(config, topic, 'retention.ms'),
+    retentionBytes: keepsAll ? -1 : number(config, topic, 'retention.bytes'),
+    isCompacted
+  }
+}
+
+/**
+ * Returns the flush mode. Internal topics have their own broker setting. For other topics, `ringmq.flush` overrides
+ * everything else. Without it, Kafka's flush settings can only make a topic sync more often than the broker's default.
+ */
+function flushing (config: BrokerConfig, topic: TopicConfig): Pick<LogConfig, 'flush' | 'flushIntervalMs'> {
+  const { logFlush, logFlushIntervalMs } = config
+  if (isInternal({ config: topic })) return { flush: config.logInternalFlush, flushIntervalMs: logFlushIntervalMs }
+  const own = topic['ringmq.flush'] as LogConfig['flush'] | undefined
+  const [messages, everyMs] = [number(config, topic, 'flush.messages'), number(config, topic, 'flush.ms')]
+  if (own !== undefined || logFlush === 'always') return { flush: own ?? logFlush, flushIntervalMs: logFlushIntervalMs }
+  if (messages < Number.MAX_SAFE_INTEGER || everyMs === 0) {
+    return { flush: 'always', flushIntervalMs: logFlushIntervalMs }
+  }
+  if (everyMs === Number.MAX_SAFE_INTEGER) return { flush: logFlush, flushIntervalMs: logFlushIntervalMs }
+  return {
+    flush: 'interval',
+    flushIntervalMs: logFlush === 'interval' ? Math.min(everyMs, logFlushIntervalMs) : everyMs
+  }
+}
+
+function dedupConfig (config: BrokerConfig, topic: TopicConfig): PartitionConfig['dedup'] {
+  const by = topic['ringmq.dedup']
+  if (by !== 'id' && by !== 'content') return undefined
+  return {
+    by,
+    ttlMs: number(config, topic, 'ringmq.dedup.ttl.ms'),
+    messagesMax: Math.min(dedupMessagesMax, number(config, topic, 'ringmq.dedup.max'))
+  }
+}
+
+export function compactionConfig (config: BrokerConfig, topic: TopicConfig): CompactionConfig {
+  return {
+    isEnabled: hasCleanupPolicy(topic, 'compact'),
+    deletes: hasCleanupPolicy(topic, 'delete'),
+    dirtyRatioMin: number(config, topic, 'min.cleanable.dirty.ratio'),
+    lagMsMin: number(config, topic, 'min.compaction.lag.ms'),
+    lagMsMax: number(config, topic, 'max.compaction.lag.ms'),
+    deleteRetentionMs: number(config, topic, 'delete.retention.ms')
+  }
+}
+
+export function partitionConfig (config: BrokerConfig, topic: TopicConfig): PartitionConfig {
+  const usesAppendTime = topic['message.timestamp.type'] === 'LogAppendTime'
+  // The producer's timestamps are not limited where the leader's time replaces them.
+  const timestampLimit = (name: string): number =>
+    usesAppendTime ? Number.MAX_SAFE_INTEGER : number(config, topic, name)
+  return {
+    ...logConfig(config, topic),
+    compaction: compactionConfig(config, topic),
+    batchBytesMax: number(config, topic, 'max.message.bytes'),
+    minInsyncReplicas: number(config, topic, 'min.insync.replicas'),
+    timestampAfterMaxMs: timestampLimit('message.timestamp.after.max.ms'),
+    timestampBeforeMaxMs: timestampLimit('message.timestamp.before.max.ms'),
+    usesAppendTime,
+    storesUncompressed: topic['compression.type'] === 'uncompressed',
+    waitingCodec: (Codec as Partial<Record<string, Codec>>)[topic['compression.type'] ?? 'producer'],
+    checkRecords: config.logCheckRecords,
+    delaysByHeaders: topic['ringmq.delay'] === 'true',
+    delayMsMax: number(config, topic, 'ringmq.delay.max'),
+    pendingRowsMax: number(config, topic, 'ringmq.pending.max'),
+    halfTimeoutMs: number(config, topic, 'ringmq.half.timeout.ms'),
+    halfCheckMs: number(config, topic, 'ringmq.half.check.interval.ms'),
+    halfChecksMax: number(config, topic, 'ringmq.half.check.max'),
+    transactionTimeoutMsMax: config.transactionTimeoutMsMax,
+    dedup: dedupConfig(config, topic)
+  }
+}
+
+/** Returns the limits of groups that the broker's settings determine. */
+export function groupConfig (config: BrokerConfig): Partial<GroupConfig> {
+  return {
+    sessionTimeoutMinMs: config.groupSessionMsMin,
+    sessionTimeoutMaxMs: config.groupSessionMsMax,
+    transactionTimeoutMsMax: config.transactionTimeoutMsMax
+  }
+}

@@ -1,0 +1,543 @@
+/** Creates the partitions of a reactor thread: opens and replays each log, and wires it to the thread's services. */
+import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
+import type { TubeRights } from '../../actors/jobs/job-access.ts'
+import { jobLimitsOf } from '../../actors/jobs/job-limits.ts'
+import type { PendingJobs } from '../../actors/jobs/pending-jobs.ts'
+import { nothingPending } from '../../actors/pending/pending-messages.ts'
+import type { ScheduleSupport } from '../../actors/pending/pending.ts'
+import { readsOf } from '../../actors/pending/reads.ts'
+import type { OwnerRights } from '../../actors/pending/schedules/parts.ts'
+import type { Schedules } from '../../actors/pending/schedules/schedules.ts'
+import type { TurnShare } from '../../actors/pending/turn-share.ts'
+import { SignalAction } from '../../domain/conditions.ts'
+import { PendingStatus } from '../../domain/pending-status.ts'
+import { deliveryShare } from '../reactor/delivery-share.ts'
+import { GuardedDate } from '../../actors/timing-wheel/guarded-date.ts'
+import { JoinCapacity } from '../../actors/partition/transactions/join-capacity.ts'
+import { Partition, type PartitionMetrics } from '../../actors/partition/partition.ts'
+import type { PartitionConfig } from '../../actors/partition/messages.ts'
+import { PartitionState } from '../../actors/partition/partition-state.ts'
+import { QuarantinedPartition } from '../../actors/partition/quarantined.ts'
+import { Traffic } from '../../actors/partition/traffic.ts'
+import { CoordinatorShard } from '../../actors/shard/coordinator-shard.ts'
+import type * as Coordinators from './coordinator-shards.ts'
+import type { CoordinatedEntries, Shard } from './coordinator-shards.ts'
+import { countRound, measureCompaction } from './compaction-metrics.ts'
+import { partitionConfig } from './partition-config.ts'
+import { type Clock, ManualClock } from '../../base/clock.ts'
+import { heldBy, isInternal, jobsTopic } from '../../domain/internal-topics.ts'
+import type { RandomSource } from '../../base/prng.ts'
+import type { ZoneTable } from '../../base/timing/zones.ts'
+import type { Replica } from '../../replica/replica.ts'
+import type { LostLeaders } from '../log-lines/lost-leaders.ts'
+import type { BulkWatch } from '../reactor/bulk-watch.ts'
+import type { Balancer } from '../balance/balancer.ts'
+import { moverOf } from '../balance/partition-moves.ts'
+import type { ActorId, RaftGroupKey } from '../../base/ids.ts'
+import { visibleOffsetsLevel } from '../../base/versions.ts'
+import type { Descriptors } from '../../disk/descriptors.ts'
+import type { SegmentReader } from '../../log/reading/segment-reader.ts'
+import type { AmnesiaNotes } from '../../replica/amnesia-notes.ts'
+import { metrics } from '../../base/metrics/metrics.ts'
+import { topicMetrics, type TopicCounts, type TopicMetrics } from '../../base/metrics/topic-metrics.ts'
+import { controllerId, networkId, wheelId, type ReactorInit } from '../actor-specs.ts'
+import type { ReactorLogs } from './reactor-logs.ts'
+import type { ReplicaFactory } from './replica-factory.ts'
+import { RetentionReport, type RetentionReportOptions } from '../log-lines/retention.ts'
+import type { Actor } from '../../runtime/actor.ts'
+import { heapBytesMax } from '../../runtime/threads/heap-guard.ts'
+import type { ThreadContext } from '../../runtime/program.ts'
+import type { Scans } from './scans.ts'
+import { type Service, StallWatch } from '../reactor/stall-watch.ts'
+import { jobHeapBytes } from '../reactor/thread-budgets.ts'
+
+/**
+ * A partition rejects appends above this many unflushed bytes, from any sender. It is the credit of several threads.
+ */
+const pendingBytesMax = 64 * 1024 * 1024
+/** The limit for this thread's batches that wait for their transaction coordinators. */
+const joinBytesMax = 4 * 1024 * 1024
+export const jobLimits = jobLimitsOf(jobHeapBytes(heapBytesMax(), process.constrainedMemory())) // lower in simulations
+
+/** Ticks are missed just after a start, before a counter's first sample, so a gauge shows them for this long. */
+const missedTicksShownMs = 15 * 60_000
+
+export interface PartitionFactoryOptions extends RetentionReportOptions {
+  readonly context: ThreadContext<ReactorInit>
+  readonly clock: Clock
+  readonly random: RandomSource
+  readonly descriptors: Descriptors | undefined
+  readonly logs: ReactorLogs
+  readonly replicas: ReplicaFactory
+  readonly reader: SegmentReader
+  readonly scans: Scans
+  readonly bulk: BulkWatch
+  readonly balancer: Balancer
+  readonly topics: TopicMetrics
+  readonly leaders: LostLeaders
+  readonly coordinators: () => Promise<typeof Coordinators>
+  readonly pendingJobs: () => Promise<typeof PendingJobs>
+  readonly schedules: () => Promise<typeof Schedules>
+  readonly zones?: ZoneTable | undefined
+  /** The cluster's feature level; 0 until this thread knows it. */
+  readonly featureLevel: () => number
+  /** Both are undefined if security is off. */
+  readonly tubeRights: TubeRights | undefined
+  readonly ownerRights: ((topic: string) => OwnerRights) | undefined
+}
+
+export class PartitionFactory {
+  /** The date by which pending messages are due on this thread. */
+  readonly date: GuardedDate
+  readonly #options: PartitionFactoryOptions
+  readonly #open = new Map<Replica, { readonly topic: string, readonly counts: TopicCounts, readonly actor: Actor }>()
+  readonly #retention: RetentionReport
+  readonly #shards = new Set<Shard>()
+  /** Loaded with the first shard. */
+  #coordinators!: typeof Coordinators
+  /** Loaded when a partition first needs it. */
+  #Schedules: typeof Schedules | undefined
+  /** The monotonic time at which a schedule last missed ticks. */
+  #missedAt = 0
+  readonly #stalls: StallWatch
+  /** Limits the share of each turn that deliveries of pending messages take. */
+  readonly #share: TurnShare
+  readonly #joinCapacity: JoinCapacity
+  /** The number of running partitions. */
+  #count = 0
+  /** The number of partitions that are being opened. */
+  #begun = 0
+  /** The number of partitions that could not reopen their logs, at the last measurement. */
+  #unrecovered = 0
+
+  constructor (options: PartitionFactoryOptions) {
+    this.#options = options
+    this.date = new GuardedDate(() => options.clock.wallMs(), options.clock instanceof ManualClock)
+    this.#retention = new RetentionReport(options)
+    this.#stalls = new StallWatch(options.logger)
+    this.#share = deliveryShare(options.context)
+    this.#joinCapacity = new JoinCapacity(joinBytesMax)
+  }
+
+  /** Updates the gauges of the partitions. */
+  measure (): void {
+    const { metrics: row } = this.#options
+    const topics = new Map<TopicCounts, { bytes: number, pending: number }>()
+    const sum = { logBytes: 0, leaderless: 0, messages: 0, inDoubt: 0, bytes: 0, keptBytes: 0, hanging: 0 }
+    const conditions = { held: 0, signals: 0 }
+    const dateMs = this.date.at(this.#options.clock.monotonicMs())
+    let overdueMs = 0
+    for (const [{ log, undecided }, { counts, actor }] of this.#open) {
+      const size = actor instanceof Partition ? actor.pendingSize : nothingPending
+      const { messages, inDoubt, bytes, keptBytes } = size
+      const logBytes = log.bytes
+      const topic = topics.get(counts) ?? { bytes: 0, pending: 0 }
+      topics.set(counts, { bytes: topic.bytes + logBytes, pending: topic.pending + messages })
+      sum.logBytes += logBytes
+      sum.messages += messages
+      sum.inDoubt += inDoubt
+      conditions.held += size.held
+      conditions.signals += size.signals
+      sum.bytes += bytes
+      sum.keptBytes += keptBytes
+      if (undecided) sum.leaderless++
+      if (!(actor instanceof Partition)) continue
+      sum.hanging += actor.hangingTransactions
+      overdueMs = Math.max(overdueMs, actor.measureOverdueMs(dateMs))
+    }
+    for (const [counts, { bytes, pending }] of topics) {
+      counts.set(topicMetrics.logBytes, bytes)
+      counts.set(topicMetrics.pendingMessages, pending)
+    }
+    const jobs = this.#open.values().map(({ actor }) => actor instanceof Partition ? actor.jobCounts : undefined).find(
+      counts => counts !== undefined
+    )
+    row.set(metrics.jobsReady, jobs?.ready ?? 0)
+    row.set(metrics.jobsDelayed, jobs?.delayed ?? 0)
+    row.set(metrics.jobsReserved, jobs?.reserved ?? 0)
+    row.set(metrics.jobsBuried, jobs?.buried ?? 0)
+    row.set(metrics.jobsBlocked, jobs?.blocked ?? 0)
+    row.set(metrics.jobsFailed, jobs?.failed ?? 0)
+    row.set(metrics.jobsDone, jobs?.done ?? 0)
+    row.set(metrics.jobsAwaited, jobs?.awaited ?? 0)
+    row.set(metrics.jobResultBytes, jobs?.resultBytes ?? 0)
+    row.set(metrics.jobResultsDropped, jobs?.droppedResults ?? 0)
+    row.set(metrics.jobResultsEvicted, jobs?.evictedResults ?? 0)
+    row.set(metrics.logBytes, sum.logBytes)
+    row.set(metrics.leaderlessReplicas, sum.leaderless)
+    row.set(metrics.stalledPartitions, this.#stalls.check())
+    row.set(metrics.pendingMessages, sum.messages)
+    row.set(metrics.halfMessagesInDoubt, sum.inDoubt)
+    row.set(metrics.pendingHeld, conditions.held)
+    row.set(metrics.signalsWaiting, conditions.signals)
+    row.set(metrics.pendingOverdueSeconds, overdueMs / 1000)
+    row.set(metrics.pendingBytes, sum.bytes)
+    row.set(metrics.pendingKeptBytes, sum.keptBytes)
+    row.set(metrics.transactionsHanging, sum.hanging)
+    const { unrecoveredCount } = this.#options.context.system
+    row.add(metrics.refusingPartitions, unrecoveredCount - this.#unrecovered)
+    this.#unrecovered = unrecoveredCount
+    this.#measureSchedules(dateMs)
+    this.#measureTransactions()
+    measureCompaction(row, this.#open.values().map(({ actor }) => actor))
+  }
+
+  /** See `ScheduleStatus.ownerWarnings`. */
+  *scheduleWarnings (): Generator<string> {
+    for (const { topic, actor } of this.#open.values()) {
+      if (actor instanceof Partition) yield* actor.scheduleStatus?.ownerWarnings(topic) ?? []
+    }
+  }
+
+  #measureSchedules (dateMs: number): void {
+    const { metrics: row } = this.#options
+    let [count, suspended, nextTickMs] = [0, 0, dateMs]
+    for (const { actor } of this.#Schedules === undefined ? [] : this.#open.values()) {
+      const status = actor instanceof Partition ? actor.scheduleStatus : undefined
+      count += status?.count ?? 0
+      suspended += status?.suspended ?? 0
+      nextTickMs = Math.min(nextTickMs, status?.nextTickMs ?? Infinity)
+    }
+    row.set(metrics.schedules, count)
+    row.set(metrics.schedulesSuspended, suspended)
+    if (this.#options.clock.monotonicMs() > this.#missedAt + missedTicksShownMs) row.set(metrics.scheduleMissedTicks, 0)
+    row.set(metrics.scheduleOverdueSeconds, (dateMs - nextTickMs) / 1000)
+  }
+
+  #measureTransactions (): void {
+    const { clock, metrics: row } = this.#options
+    const all = Array.from(this.#shards, shard => this.#coordinators.takeTransactionCounts(shard))
+    const oldestAt = all.reduce((oldest, { oldestAt }) => Math.min(oldest, oldestAt), Infinity)
+    row.set(metrics.transactionsOpen, all.reduce((sum, { open }) => sum + open, 0))
+    row.set(
+      metrics.transactionsOldestSeconds,
+      oldestAt === Infinity ? 0 : Math.max(0, clock.wallMs() - oldestAt) / 1000
+    )
+    row.add(metrics.transactionsCommitted, all.reduce((sum, { committed }) => sum + committed, 0))
+    row.add(metrics.transactionsAborted, all.reduce((sum, { aborted }) => sum + aborted, 0))
+  }
+
+  get count (): number {
+    return this.#count
+  }
+
+  /** The number of members in the groups that this thread's shards coordinate. */
+  get groupMembers (): number {
+    return this.#shards.values().reduce((count, shard) => count + this.#coordinators.membersOf(shard), 0)
+  }
+
+  /**
+   * @param fresh   whether the partition has not run before in this process
+   * @param config  the topic's settings as this thread knows them. The state is rebuilt with these, because the spec's
+   *   settings may be outdated after a move or a restart. Without `ringmq.dedup`, for example, the partition would
+   *   forget the messages that it has seen.
+   * @throws Error  if too few file descriptors are free
+   */
+  async make (id: ActorId, spec: PartitionSpec, fresh: boolean, config = spec.config): Promise<Actor> {
+    const { descriptors } = this.#options
+    const shortage = descriptors?.shortageFor(++this.#begun, descriptors.keptLast)
+    try {
+      if (shortage !== undefined) throw new Error(shortage)
+      return await this.#make(id, fresh ? spec : { ...spec, config }, fresh)
+    } finally {
+      this.#begun--
+    }
+  }
+
+  async #make (id: ActorId, spec: PartitionSpec, fresh: boolean): Promise<Actor> {
+    const { balancer, context, clock, logs, logger, metrics: row, replicas, scans, topics } = this.#options
+    const { topicId, topic, partition } = spec
+    // A manual date falls behind the real one, with which clients stamp their messages.
+    const defaults = clock instanceof ManualClock && { 'message.timestamp.after.max.ms': `${Number.MAX_SAFE_INTEGER}` }
+    const configOf = (settings: Readonly<Record<string, string>>): PartitionConfig =>
+      partitionConfig(context.init.config, { ...defaults, ...settings })
+    const config = configOf(spec.config)
+    const Jobs = heldBy(spec) === jobsTopic.holds ? await this.#options.pendingJobs() : undefined
+    // A replica added later replays the group's history from the start. It passes obsolete configurations, which may
+    // include it from an earlier membership. The amnesia note keeps it from voting or leading under those.
+    const notes = logs.notes(topicId, partition)
+    if (spec.initial.length === 0 && !await logs.exists(topicId, partition)) await notes.write('surely')
+    // If the log of a partition with one replica is lost, there is no other copy, so the partition restarts empty.
+    const hasOthers = [...spec.initial, ...spec.voters].some(voter => voter !== context.init.membership.member)
+    if (hasOthers && await notes.read() !== 'surely' && await logs.isLost(topicId, partition, fresh)) {
+      logger.error(
+        { topic, partition },
+        'log is missing; fetching it again from the other replicas, and not voting until it is complete'
+      )
+      await notes.write('surely')
+    }
+    if (await notes.isDiverged()) {
+      await logs.giveUp(topicId, partition)
+      await notes.removeDiverged()
+    }
+    let derived = await this.#derivedOf(spec, config)
+    let state = replicas.state(spec.initial, derived)
+    const open = async (): ReturnType<ReactorLogs['open']> =>
+      await logs.open(topicId, partition, config, state, {
+        topic,
+        notes,
+        onExpired: (expired, limits) => {
+          if (!isInternal(spec)) this.#retention.add(topic, expired, limits)
+        }
+      })
+    let opened = await open()
+    if (opened.state === 'damaged' && await this.#isHeldByOthers(spec, notes, hasOthers)) {
+      logger.error({ topic, partition, ...opened.damage }, 'log is damaged; fetching it again from the other replicas')
+      await logs.giveUp(topicId, partition)
+      derived = await this.#derivedOf(spec, config)
+      state = replicas.state(spec.initial, derived)
+      opened = await open()
+    }
+    if (opened.state === 'damaged') {
+      row.add(metrics.quarantinedPartitions)
+      logger.error({ topic, partition, ...opened.damage }, 'partition quarantined: its log is damaged')
+      return new QuarantinedPartition(() => row.add(metrics.quarantinedPartitions, -1))
+    }
+    if (opened.cutBytes > 0) {
+      logger.info(
+        { topic, partition, bytes: opened.cutBytes },
+        'truncated the log after its last complete batch (the rest was an interrupted write)'
+      )
+    }
+    // After a power loss, the flush mode at the time of the writes counts, not the current one. The note is written
+    // now, because the next checkpoint no longer records the weaker mode.
+    const isUnsure = context.init.amnesia && opened.relaxed && config.flush === 'always'
+    let amnesia
+    let kept: string | undefined
+    try {
+      if (isUnsure) await notes.write('maybe')
+      amnesia = await notes.read()
+      if (amnesia === 'surely' && await notes.keepsDamaged()) kept = notes.damagedDirectory
+    } catch (error) {
+      await opened.log.abandon()
+      throw error
+    }
+    this.#add(1)
+    const replica = replicas.make(
+      `${topicId}-${partition}` as RaftGroupKey,
+      opened.log,
+      state,
+      { amnesia, notes, acceptsLoss: () => this.#acceptsLoss(spec, kept) },
+      spec.voters,
+      follower => replicas.quotas.of(topicId, partition, follower)
+    )
+    let closes = false
+    const common = {
+      topicId,
+      partition,
+      replica,
+      controller: controllerId(context.threads),
+      metrics: this.#metricsOf(spec, () => closes),
+      wallMs: () => clock.wallMs()
+    }
+    const restartedAtMs = fresh ? 0 : clock.monotonicMs()
+    const traffic = new Traffic({ own: context.thread, threads: context.threads, now: clock.monotonicMs(), fresh })
+    const actor = !(derived instanceof PartitionState)
+      ? this.#coordinators.openShard(
+        derived,
+        { ...common, configOf, restartedAtMs },
+        { ...this.#options, config: context.init.config, network: networkId(context.thread) }
+      )
+      : new Partition({
+        ...common,
+        state: derived,
+        config,
+        configOf,
+        awaitsSettings: context.init.raftAddress !== undefined,
+        pendingBytesMax,
+        returningIdEnd: spec.returningIdEnd,
+        traffic,
+        Jobs,
+        jobLimits,
+        tubeRights: this.#options.tubeRights,
+        featureLevel: () => Math.max(spec.featureLevel, this.#options.featureLevel()),
+        move: thread => ({ run: () => balancer.follow(id, thread) }),
+        wheel: wheelId(context.threads, context.thread),
+        clockJump: now => this.date.unconfirmedJump(now),
+        schedules: this.#scheduleSupportOf(spec),
+        reads: readsOf(this.#options.reader, logs.directory(topicId, partition)),
+        share: this.#share,
+        leaders: networkId(context.thread),
+        joinCapacity: this.#joinCapacity
+      })
+    if (actor instanceof CoordinatorShard) this.#shards.add(actor)
+    else {
+      balancer.add({
+        id,
+        name: `${topic}-${partition}`,
+        canMove: () => actor.canMove,
+        takeWork: () => traffic.takeWork(),
+        move: moverOf(spec, this.#options)
+      }, fresh)
+    }
+    scans.add(`${topic}-${partition}`, opened.log)
+    const counts = topics.of(topicId)
+    this.#open.set(replica, { topic, counts, actor })
+    const endWatch = isInternal(spec) ? this.#stalls.add(serviceOf(spec, actor, replica)) : undefined
+    const close = actor.close.bind(actor)
+    actor.close = async () => {
+      closes = true
+      endWatch?.()
+      balancer.remove(id)
+      this.#add(-1)
+      scans.remove(opened.log)
+      this.#open.delete(replica)
+      if (actor instanceof CoordinatorShard) this.#shards.delete(actor)
+      // The next measurement restores the totals of the topic's remaining partitions.
+      counts.set(topicMetrics.logBytes, 0)
+      counts.set(topicMetrics.pendingMessages, 0)
+      await close()
+      // After a clean stop the broker no longer suspects lost writes, so this replica's amnesia needs its own note.
+      if (replica.amnesia) await notes.write('maybe')
+      await notes.settled()
+    }
+    return actor
+  }
+
+  /** @param kept  the folder of a damaged log, which holds the last copy and would be deleted if the replica went on */
+  #acceptsLoss ({ topic, partition }: PartitionSpec, kept: string | undefined): boolean {
+    const outcome = kept === undefined ? 'it continues without them' : 'it has no leader while its damaged log is kept'
+    this.#options.logger.error(
+      { topic, partition, kept },
+      `the only replica of a partition has lost records: ${outcome}`
+    )
+    return kept === undefined
+  }
+
+  /** Returns the empty state that a log is replayed into: a partition's state, or a coordinator's table. */
+  async #derivedOf (spec: PartitionSpec, config?: PartitionConfig): Promise<PartitionState | CoordinatedEntries> {
+    const holds = heldBy(spec)
+    if (holds === undefined || holds === jobsTopic.holds) {
+      const state = new PartitionState(config?.dedup)
+      // This is the state of a new log. The snapshot of an existing one replaces it.
+      if (spec.featureLevel < visibleOffsetsLevel) state.starts.agreement = undefined
+      return state
+    }
+    this.#coordinators = await this.#options.coordinators()
+    return this.#coordinators.coordinatedEntries(holds) ?? new PartitionState(config?.dedup)
+  }
+
+  /**
+   * Whether a damaged log can be discarded, because its group has other voters or does not rely on this replica yet.
+   * The voters come from the log's last snapshot, not from the controller's target, which may be far ahead of the
+   * group.
+   *
+   * @param hasOthers  whether the controller's target has other voters
+   */
+  async #isHeldByOthers (spec: PartitionSpec, notes: AmnesiaNotes, hasOthers: boolean): Promise<boolean> {
+    const { topicId, partition } = spec
+    const { context, logs, replicas } = this.#options
+    if (await notes.read() === 'surely') return true
+    const snapshot = await logs.newestSnapshot(topicId, partition)
+    // Without a snapshot, an internal topic's damaged log has nothing left that could be recovered.
+    if (snapshot === undefined) return hasOthers && isInternal(spec)
+    const state = replicas.state([], await this.#derivedOf(spec))
+    state.restore(snapshot)
+    const { voters, outgoing } = state.configurations.current
+    return [...voters, ...outgoing].some(voter => voter !== context.init.membership.member)
+  }
+
+  /** @param closes  returns whether the partition is closing, which is not logged as a loss of leadership */
+  #metricsOf ({ topic, topicId, partition }: PartitionSpec, closes: () => boolean): PartitionMetrics {
+    const { clock, leaders, logger, metrics: row, topics } = this.#options
+    const counts = topics.of(topicId)
+    return {
+      appended: (batches, records, bytes) => {
+        row.add(metrics.appendedBatches, batches)
+        row.add(metrics.appendedRecords, records)
+        row.add(metrics.appendedBytes, bytes)
+        counts.add(topicMetrics.appendedRecords, records)
+        counts.add(topicMetrics.appendedBytes, bytes)
+        this.#options.bulk.stored(batches, bytes)
+      },
+      replicated: (records, bytes) => {
+        row.add(metrics.replicatedRecords, records)
+        row.add(metrics.replicatedBytes, bytes)
+        this.#options.bulk.stored(1, bytes)
+      },
+      leading: leads => {
+        row.add(metrics.leaderPartitions, leads ? 1 : -1)
+        if (!leads && !closes()) leaders.lost(`${topic}-${partition}`)
+      },
+      duplicate: () => row.add(metrics.duplicateBatches),
+      repeated: records => row.add(metrics.repeatedRecords, records),
+      delivered: lateMs => {
+        row.add(metrics.pendingDelivered)
+        row.observe(metrics.pendingLateSeconds, lateMs / 1000)
+      },
+      compacted: outcome => countRound(row, outcome, clock.wallMs()),
+      cancelled: outcome => {
+        if (outcome === PendingStatus.replaced) row.add(metrics.pendingReplaced)
+        else row.add(outcome === PendingStatus.expired ? metrics.pendingExpired : metrics.pendingCancelled)
+      },
+      signalled: (action, hasTarget) => {
+        row.add(metrics.signals)
+        if (!hasTarget && action !== SignalAction.replace) row.add(metrics.signalsUnmatched)
+      },
+      undelivered: count => row.add(metrics.pendingRetried, count),
+      abortedLost: (producerId, epoch) =>
+        logger.warn(
+          { topic, partition, producerId, epoch },
+          'aborted a transaction: its coordinator no longer knows how it ended'
+        ),
+      rejectingTransactions: (open, aborted) =>
+        logger.error(
+          { topic, partition, open, aborted },
+          'partition rejects new transactions: too many are open or were aborted'
+        ),
+      rejecting: (reason, error) => {
+        row.add(metrics.refusingPartitions)
+        logger.error({ topic, partition, reason, error }, 'partition rejects writes; reads still work')
+      },
+      accepting: () => {
+        row.add(metrics.refusingPartitions, -1)
+        if (!closes()) logger.info({ topic, partition }, 'partition accepts writes again')
+      }
+    }
+  }
+
+  #scheduleSupportOf ({ topic, partition, featureLevel }: PartitionSpec): ScheduleSupport {
+    const { schedules, zones, clock, logger, metrics: row } = this.#options
+    return {
+      loaded: () => this.#Schedules,
+      load: async () => {
+        try {
+          this.#Schedules = await schedules()
+        } catch (error) {
+          logger.error({ topic, partition, error }, 'cannot load the code that runs schedules; trying again')
+        }
+      },
+      zones,
+      ownerRights: this.#options.ownerRights?.(topic),
+      featureLevel: () => Math.max(featureLevel, this.#options.featureLevel()),
+      events: {
+        ticked: (runs, droppedTicks) => {
+          row.add(metrics.scheduleRuns, runs)
+          row.add(metrics.scheduleDroppedTicks, droppedTicks)
+        },
+        missed: ticks => {
+          row.add(metrics.scheduleMissedTicks, ticks)
+          this.#missedAt = clock.monotonicMs()
+        },
+        warn: ({ name: schedule, tube }, problem) =>
+          logger.warn(
+            { topic, partition, ...tube !== '' && { tube }, schedule, problem },
+            'schedule drops ticks or may run at wrong times'
+          )
+      }
+    }
+  }
+
+  #add (change: number): void {
+    this.#count += change
+    this.#options.metrics.set(metrics.partitions, this.#count)
+  }
+}
+
+/** @param actor  the job queue, or a coordinator's partition */
+function serviceOf ({ topic, partition }: PartitionSpec, actor: Partition | Shard, replica: Replica): Service {
+  const common = { topic, partition, replica }
+  return actor instanceof Partition
+    ? { ...common, isServing: () => actor.jobCounts !== undefined, appliedEnd: () => actor.jobsEnd }
+    : { ...common, isServing: () => actor.coordinator !== undefined, appliedEnd: () => replica.highWatermark }
+}

@@ -1,0 +1,120 @@
+/** The effects with which the controller places, stops and removes partitions through the supervisor. */
+import type {
+  PartitionsPlaced,
+  PartitionsRemoved,
+  PartitionsStopped,
+  PlacementFailed
+} from '../../actors/controller/placement-messages.ts'
+import type { PartitionSpec } from '../../actors/controller/partition-spec.ts'
+import type { Placer as PartitionPlacer } from '../../actors/controller/options.ts'
+import type { Effect, Post } from '../../base/effect.ts'
+import type { ActorId, PartitionIndex, TopicId } from '../../base/ids.ts'
+import { jobsTopic } from '../../domain/internal-topics.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { jobsThread, partitionName, type ReactorSpec } from '../actor-specs.ts'
+import { stoppedBeforeStart } from '../../runtime/actors/actor-lifecycle.ts'
+import type { Placer } from '../../runtime/program.ts'
+import type { Scheduler } from '../../runtime/actors/scheduler.ts'
+
+/** Partitions that have started are reported together, but wait no longer than this for one that cannot open. */
+const reportMsMax = 1000
+
+/**
+ * Returns the family of partitions that are spread over the threads together: same topic and same preferred leader.
+ * With three brokers, each leads every third partition, and by topic alone these could all land on one of three
+ * threads.
+ */
+function familyOf ({ topicId, voters }: PartitionSpec): string {
+  return `${topicId}/${voters[0]}`
+}
+
+/** @param files  checks whether a partition has files, and removes the files of stopped partitions */
+export function partitionPlacer (placer: Placer, scheduler: Pick<Scheduler, 'later'>, logger: Logger, files: {
+  exists(topicId: TopicId, partition: PartitionIndex): Promise<boolean>
+  remove(topicId: TopicId, partitions: readonly PartitionIndex[]): Promise<void>
+}): PartitionPlacer {
+  const exists = async (topicId: TopicId, partition: PartitionIndex): Promise<boolean> =>
+    await files.exists(topicId, partition).catch(() => false)
+  const stop = async (topicId: TopicId, partitions: readonly PartitionIndex[]): Promise<void> => {
+    for (const partition of partitions) await placer.remove(partitionName(topicId, partition))
+  }
+  const start = async (topicId: TopicId, specs: readonly PartitionSpec[], post: Post): Promise<void> => {
+    const started = new Map<PartitionIndex, ActorId>()
+    const failed = new Map<PartitionIndex, unknown>()
+    let cancelReport: (() => void) | undefined
+    const report = (): void => {
+      cancelReport?.()
+      cancelReport = undefined
+      if (started.size > 0) {
+        const partitions = [...started.keys()].sort((a, b) => a - b)
+        const actors = partitions.map(partition => started.get(partition)!)
+        post<PartitionsPlaced>({ kind: 'partitions-placed', topicId, partitions, actors })
+      }
+      if (failed.size > 0) {
+        const [error] = failed.values()
+        // The broker was stopped while its partitions were still opening. An error loses its class between threads.
+        if (!String(error).includes(stoppedBeforeStart)) logger.error({ topicId, error }, 'cannot start partitions')
+        post<PlacementFailed>({
+          kind: 'placement-failed',
+          topicId,
+          partitions: [...failed.keys()],
+          reason: String(error)
+        })
+      }
+      started.clear()
+      failed.clear()
+    }
+    await Promise.all(specs.map(async spec => {
+      await placer.place(
+        partitionName(topicId, spec.partition),
+        { type: 'partition', family: familyOf(spec), ...spec } as ReactorSpec,
+        spec.topic === jobsTopic.name ? jobsThread : undefined
+      ).then(actor => started.set(spec.partition, actor), error => failed.set(spec.partition, error))
+      cancelReport ??= scheduler.later(reportMsMax, report)
+    }))
+    report()
+  }
+  const effect = (work: (post: Post) => Promise<void>): Effect => ({
+    run: post => {
+      work(post).catch(error => logger.error({ error }, 'a task of the controller failed'))
+    }
+  })
+  return {
+    place: (topicId, wanted) => effect(async post => {
+      const partitions: PartitionSpec[] = []
+      const absent: PartitionIndex[] = []
+      for (const spec of wanted) {
+        if (spec.mayBegin || await exists(topicId, spec.partition)) partitions.push(spec)
+        else absent.push(spec.partition)
+      }
+      if (absent.length > 0) {
+        post<PlacementFailed>({ kind: 'placement-failed', topicId, partitions: absent, reason: 'there is no log yet' })
+      }
+      await start(topicId, partitions, post)
+    }),
+    stop: (topicId, partitions) => effect(async post => {
+      let stopped = true
+      try {
+        await stop(topicId, partitions)
+      } catch (error) {
+        stopped = false
+        logger.error({ topicId, partitions, error }, 'cannot stop partitions that were moved away or deleted')
+      }
+      post<PartitionsStopped>({ kind: 'partitions-stopped', topicId, partitions, stopped })
+    }),
+    remove: (topicId, partitions) => effect(async post => {
+      let removed = true
+      try {
+        await stop(topicId, partitions)
+        await files.remove(topicId, partitions)
+      } catch (error) {
+        removed = false
+        logger.error(
+          { topicId, partitions, error },
+          'cannot remove the files of partitions that were moved away or deleted'
+        )
+      }
+      post<PartitionsRemoved>({ kind: 'partitions-removed', topicId, partitions, removed })
+    })
+  }
+}

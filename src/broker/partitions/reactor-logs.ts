@@ -1,0 +1,208 @@
+/**
+ * Locates and opens the logs of a reactor thread, and holds what they share: disk, append memory, journals, scans,
+ * cleaner and boot id.
+ */
+import { join } from 'node:path'
+import { metadataTopicId } from '../../actors/controller/options.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Offset } from '../../base/ids.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { BlockPool } from '../../log/writing/block-pool.ts'
+import type { Disk } from '../../disk/disk.ts'
+import { readVotedGroups } from '../../disk/hard-state-store.ts'
+import type { ThreadJournals } from '../../log/journal/thread-journals.ts'
+import { Log, type LogConfig } from '../../log/log.ts'
+import { restartName } from '../../log/recovery/log-restart.ts'
+import { AmnesiaNotes } from '../../replica/amnesia-notes.ts'
+import { type ReplicaState, visibleStartIn } from '../../replica/replica-state.ts'
+import { StateSnapshots } from '../../log/recovery/state-snapshots.ts'
+import { removeLogFolder } from '../../disk/folder-removal.ts'
+import type { OnExpired } from '../../log/segments/retention.ts'
+import type { Cleaner } from '../../log/compaction/round.ts'
+import { roundLogger } from '../log-lines/rounds.ts'
+import type { Scans } from './scans.ts'
+
+export interface ReactorLogsOptions {
+  readonly dataDir: string
+  readonly disk: Disk
+  readonly clock: Clock
+  readonly bootId: string
+  /** Returns this thread's turn counter; see {@link BlockPool}. */
+  readonly turn: () => number
+  /** The memory for the newest bytes of all logs of this thread. */
+  readonly writeCacheBytes: number
+  /** Undefined for a broker in memory, whose syncs cost nothing. */
+  readonly journals: ThreadJournals | undefined
+  readonly scans: Scans
+  readonly cleaner: Cleaner
+  readonly metrics: MetricRow
+  readonly logger: Logger
+}
+
+interface LogOwner {
+  readonly topic?: string
+  readonly onExpired?: OnExpired
+  readonly notes?: AmnesiaNotes
+}
+
+export class ReactorLogs {
+  readonly topicsDirectory: string
+  readonly #options: ReactorLogsOptions
+  readonly #pool: BlockPool
+  /** See {@link LogOptions.unmarked}. */
+  readonly #unmarked = new Set<string>()
+  /** The groups that have a stored vote, cached from the first read. */
+  #voted: Promise<ReadonlySet<string>> | undefined
+
+  constructor (options: ReactorLogsOptions) {
+    this.#options = options
+    this.topicsDirectory = join(options.dataDir, 'topics')
+    this.#pool = new BlockPool(options.writeCacheBytes, undefined, options.turn)
+  }
+
+  /** @param state  an empty state that the log is replayed into; it must be discarded if the log is damaged */
+  async open (
+    topicId: string,
+    partition: number,
+    config: LogConfig,
+    state: ReplicaState,
+    { topic, onExpired, notes = this.notes(topicId, partition) }: LogOwner = {}
+  ): ReturnType<typeof Log.open> {
+    const { disk, clock, bootId, journals, scans, cleaner, logger, metrics: row } = this.#options
+    const opened = await Log.open({
+      directory: this.directory(topicId, partition),
+      disk,
+      pool: this.#pool,
+      clock,
+      config,
+      bootId,
+      // The metadata holds the feature level, so every version must be able to read its log.
+      journals: topicId === metadataTopicId ? undefined : journals,
+      scan: scans.scan,
+      cleaner,
+      onRound: roundLogger(
+        logger,
+        { topic, partition, group: `${topicId}-${partition}` },
+        () => row.add(metrics.damagedSegments)
+      ),
+      visibleStartIn,
+      unmarked: this.#unmarked,
+      onRepaired: () => logger.info({ topic, partition }, 'replaced the files of a log after a failed sync'),
+      onLoss: async loss => {
+        if (loss !== undefined) logger.error({ topic, partition, ...loss }, 'the log has lost records')
+        await notes.write('maybe')
+      },
+      keptFrom: () => state.keptFrom,
+      ...onExpired === undefined ? {} : { onExpired },
+      onGroup: (bytes, tookMs, synced) => {
+        row.observe(metrics.groupCommitBytes, bytes)
+        if (synced) row.observe(metrics.syncSeconds, tookMs / 1000)
+      }
+    }, state.replay())
+    if (opened.state === 'damaged') return opened
+    const { log } = opened
+    const { firstOffset } = log
+    if ((state.appliedEnd ?? firstOffset) >= firstOffset) return opened
+    // The log exists only to rebuild the owner's state, and the snapshot that the replay must start from is missing.
+    await log.close()
+    return {
+      state: 'damaged',
+      damage: {
+        segmentBase: firstOffset,
+        position: 0,
+        offset: firstOffset,
+        reason: 'the snapshots of the entries before its start are missing or damaged'
+      }
+    }
+  }
+
+  /** Concatenates instead of using `join`, which would cost more than the rest of a fetch of cold bytes. */
+  directory (topicId: string, partition: number): string {
+    return `${this.topicsDirectory}/${topicId}-${partition}`
+  }
+
+  async exists (topicId: string, partition: number): Promise<boolean> {
+    // A log that is being reset has no segment for a moment, but its restart file shows that it exists.
+    return (await this.#options.disk.list(this.directory(topicId, partition))).some(name =>
+      name.endsWith('.log') || name === restartName
+    )
+  }
+
+  /**
+   * Returns whether the partition's log existed here and is gone. A stored vote for its group proves that there was a
+   * log. Without its records, the replica must not vote again.
+   *
+   * @param fresh  whether the partition has not run before in this process
+   */
+  async isLost (topicId: string, partition: number, fresh: boolean): Promise<boolean> {
+    if (await this.exists(topicId, partition)) return false
+    // A new topic may bring thousands of fresh partitions, so they share one read of the file.
+    if (!fresh) this.#voted = undefined
+    this.#voted ??= readVotedGroups(this.#options.disk, join(this.#options.dataDir, 'meta'))
+    const voted = this.#voted
+    try {
+      return (await voted).has(`${topicId}-${partition}`)
+    } catch (error) {
+      if (this.#voted === voted) this.#voted = undefined
+      throw error
+    }
+  }
+
+  /** Returns the partitions that have files on this broker, by topic id. */
+  async held (): Promise<Map<string, number[]>> {
+    const held = new Map<string, number[]>()
+    for (const name of await this.#options.disk.list(this.topicsDirectory)) {
+      const [, topicId, partition] = /^([0-9a-f]{32})-(\d+)$/.exec(name) ?? []
+      if (topicId !== undefined) held.set(topicId, [...held.get(topicId) ?? [], Number(partition)])
+    }
+    return held
+  }
+
+  notes (topicId: string, partition: number): AmnesiaNotes {
+    const { disk, logger } = this.#options
+    return new AmnesiaNotes(
+      disk,
+      this.directory(topicId, partition),
+      error =>
+        logger.warn({ topicId, partition, error }, 'cannot write the note about entries that a log may have lost')
+    )
+  }
+
+  /** Returns the newest valid state snapshot of a log, or undefined if there is none. The log must not be open. */
+  async newestSnapshot (topicId: string, partition: number): Promise<Uint8Array | undefined> {
+    const snapshots = await StateSnapshots.open(
+      this.#options.disk,
+      this.directory(topicId, partition),
+      Infinity as Offset
+    )
+    return (await snapshots.newest())?.bytes
+  }
+
+  /**
+   * Discards a damaged log, so that the next open finds an empty one. The loss is first noted durably. The damaged
+   * files are kept until the new log has caught up.
+   */
+  async giveUp (topicId: string, partition: number): Promise<void> {
+    const { disk } = this.#options
+    const notes = this.notes(topicId, partition)
+    await notes.write('surely')
+    // An earlier damaged log that is still there is kept. The current log came from other replicas, which still have
+    // it.
+    if (await notes.keepsDamaged()) {
+      return await removeLogFolder(disk, this.directory(topicId, partition))
+    }
+    await disk.rename(this.directory(topicId, partition), notes.damagedDirectory)
+    await disk.syncFolder(this.topicsDirectory)
+  }
+
+  /** Removes the files of a topic's partitions, which must not be open. */
+  async remove (topicId: string, partitions: readonly number[]): Promise<void> {
+    const { disk } = this.#options
+    for (const partition of partitions) {
+      await removeLogFolder(disk, this.directory(topicId, partition))
+      await this.notes(topicId, partition).remove()
+    }
+    await disk.syncFolder(this.topicsDirectory)
+  }
+}

@@ -1,0 +1,133 @@
+/** Creates the replicas of a reactor thread: wires a group's log to this broker's votes, peer links and disk reads. */
+import { ReplicaState, type DerivedState } from '../../replica/replica-state.ts'
+import { metadataGroupKey } from '../../actors/controller/options.ts'
+import { entriesReader } from '../../replica/entries.ts'
+import { Replica, type ReplicaTiming } from '../../replica/replica.ts'
+import type { BrokerConfig } from '../../config/config.ts'
+import type { RaftGroupKey, MemberId, ThreadIndex } from '../../base/ids.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import type { RandomSource } from '../../base/prng.ts'
+import type { Log } from '../../log/log.ts'
+import type { AmnesiaNote, AmnesiaNotes } from '../../replica/amnesia-notes.ts'
+import type { ReadThrottle } from '../../log/reading/read-throttle.ts'
+import type { SegmentReader } from '../../log/reading/segment-reader.ts'
+import { peersId, votesId, type ReactorInit } from '../actor-specs.ts'
+import type { RaftLimits } from '../../raft/options.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
+import type { QuotaOf } from '../../replica/throttle.ts'
+import { ReplicationQuotas } from './replication-quotas.ts'
+import { SharedBuckets } from '../../runtime/threads/shared-buckets.ts'
+
+/** The most bytes in flight to one follower of one group. */
+const inflightBytesMax = 8 * 1024 * 1024
+/**
+ * The most messages in flight to one follower. A low limit works like a group commit: under load, the next message
+ * carries all batches that arrived meanwhile, at about the cost of one. A limit of one would leave the link idle
+ * between a response and the next message.
+ */
+const inflightMessagesMax = 2
+/** A message of several batches must fit into the 32 MiB that every broker accepts. */
+const messageBytesCeiling = 31 * 1024 * 1024
+
+export interface ReplicasOptions {
+  readonly init: ReactorInit
+  readonly thread: ThreadIndex
+  readonly random: RandomSource
+  readonly reader: SegmentReader
+  /** Throttles the reads for lagging followers; undefined for no throttle. */
+  readonly throttle: ReadThrottle | undefined
+  readonly clock: Clock
+  /** Returns this thread's copy of the metadata, once it has one. */
+  readonly metadata: () => MetadataCache | undefined
+  readonly metrics: MetricRow
+  readonly logger: Logger
+}
+
+export class ReplicaFactory {
+  readonly quotas: ReplicationQuotas
+  readonly #options: ReplicasOptions
+  readonly #timing: ReplicaTiming
+  readonly #limits: RaftLimits
+
+  constructor (options: ReplicasOptions) {
+    const { config } = options.init
+    this.#options = options
+    this.#timing = timingOf(config)
+    const messageBytesMax = Math.min(config.performanceMaxBatchBytes, messageBytesCeiling)
+    this.#limits = { inflightBytesMax, inflightMessagesMax, messageBytesMax }
+    // A throttled leader tries again at each heartbeat, so the buckets must save what is earned in between.
+    const burstMs = 2 * this.#timing.heartbeatTicks * this.#timing.tickMs
+    const buckets = new SharedBuckets(options.init.replicationBuckets, options.clock, burstMs)
+    this.quotas = new ReplicationQuotas(buckets, options.metadata)
+  }
+
+  /** @param initial  the voters that the group was created with */
+  state (initial: readonly MemberId[], owner: DerivedState): ReplicaState {
+    return new ReplicaState({ voters: initial, outgoing: [], learners: [] }, owner)
+  }
+
+  /**
+   * @param amnesia          the stored note that the log has or may have lost entries; see {@link Raft}
+   * @param intendedMembers  the members that the controller wants the group to have
+   */
+  make (
+    group: RaftGroupKey,
+    log: Log,
+    state: ReplicaState,
+    { amnesia, notes, acceptsLoss }: {
+      amnesia: AmnesiaNote | undefined
+      notes: AmnesiaNotes
+      acceptsLoss?: () => boolean
+    },
+    intendedMembers: readonly MemberId[] = [],
+    quotaOf?: QuotaOf
+  ): Replica {
+    const { init, thread, random, reader, throttle, metrics: row, logger } = this.#options
+    return new Replica({
+      log,
+      state,
+      group,
+      self: init.membership.member,
+      votes: votesId(init.threads),
+      peers: peersId(init.threads, thread),
+      random,
+      timing: this.#timing,
+      limits: this.#limits,
+      // The metadata log is not throttled, because a returning broker can do nothing until it has the metadata.
+      readEntries: entriesReader(log.directory, reader, group === metadataGroupKey ? undefined : throttle),
+      quotaOf,
+      onElection: () => row.add(metrics.elections),
+      onDamage: (offset, from) => {
+        if (from !== init.membership.member) {
+          logger.warn(
+            { group, offset, from },
+            'dropped damaged batches from the leader of a partition: it sends them again'
+          )
+        } else {
+          logger.error(
+            { group, offset },
+            'the log holds damaged batches: if this broker leads, it hands leadership to a replica that has all records'
+          )
+        }
+      },
+      intendedMembers,
+      alwaysSynced: group === metadataGroupKey,
+      amnesia: amnesia ?? (init.amnesia && log.config.flush !== 'always' ? 'maybe' : undefined),
+      notes,
+      acceptsLoss,
+      noted: amnesia !== undefined
+    })
+  }
+}
+
+function timingOf (config: BrokerConfig): ReplicaTiming {
+  return {
+    tickMs: config.raftRttMs,
+    heartbeatTicks: config.raftHeartbeatRtt,
+    electionTicks: config.raftElectionRtt,
+    checkQuorum: config.raftCheckQuorum,
+    lagMsMax: config.replicaLagMsMax
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * Kafka's replication throttle: finds the quota for a replica that catches up, from the brokers' rates and the topic's
+ * lists of throttled replicas. Leaders push batches, so they enforce the follower's rate too. The brokers that send to
+ * one follower share its rate equally, and each of them counts the senders in its own copy of the metadata.
+ */
+import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
+import { rateOf, type Side, throttledReplicasName } from '../../config/replication-rates.ts'
+import { listElements } from '../../config/setting-value.ts'
+import type { MemberId, NodeId, TopicId } from '../../base/ids.ts'
+import type { MetadataCache } from '../../net/gateway/metadata-cache.ts'
+import type { Quota } from '../../replica/throttle.ts'
+import type { SharedBuckets } from '../../runtime/threads/shared-buckets.ts'
+
+/** The bucket for all that this broker sends as a leader. A follower's bucket is its node id, which is never 0. */
+const leaderBucket = 0
+
+export class ReplicationQuotas {
+  readonly #buckets: SharedBuckets
+  readonly #metadata: () => MetadataCache | undefined
+  /** The parsed lists of throttled replicas. A topic's image is replaced when its settings change. */
+  readonly #lists = new WeakMap<TopicImage, Readonly<Record<Side, ReadonlySet<string>>>>()
+  /** The number of senders of each follower, as of {@link #revision}. */
+  readonly #senders = new Map<NodeId, number>()
+  #revision: object | undefined
+
+  /** @param metadata  returns this thread's copy of the metadata, once it has one */
+  constructor (buckets: SharedBuckets, metadata: () => MetadataCache | undefined) {
+    this.#buckets = buckets
+    this.#metadata = metadata
+  }
+
+  /** Returns the quota for a follower of a partition that this broker leads, or undefined if no rate applies. */
+  of (topicId: TopicId, partition: number, member: MemberId): Quota | undefined {
+    const metadata = this.#metadata()
+    const configs = metadata?.cluster.brokerConfigs
+    const topic = metadata?.byId(topicId)
+    if (metadata === undefined || configs === undefined || topic === undefined) return undefined
+    const { self, brokers } = metadata.cluster
+    const follower = brokers.find(broker => broker.member === member)?.nodeId ?? noNode
+    const rateFor = (side: Side, nodeId: NodeId): number | undefined =>
+      nodeId !== noNode && this.#isListed(topic, partition, side, nodeId) ? rateOf(configs, nodeId, side) : undefined
+    const [sendRate, receiveRate] = [rateFor('leader', self), rateFor('follower', follower)]
+    const quotas: Quota[] = []
+    if (sendRate !== undefined) quotas.push(this.#buckets.bucket(leaderBucket, sendRate))
+    if (receiveRate !== undefined) {
+      quotas.push(this.#buckets.bucket(follower, receiveRate / this.#sendersTo(follower, metadata)))
+    }
+    return quotas.length === 0 ? undefined : allOf(quotas)
+  }
+
+  #isListed (topic: TopicImage, partition: number, side: Side, nodeId: NodeId): boolean {
+    let lists = this.#lists.get(topic)
+    if (lists === undefined) {
+      const read = (side: Side): Set<string> => new Set(listElements(topic.config[throttledReplicasName(side)] ?? ''))
+      this.#lists.set(topic, lists = { leader: read('leader'), follower: read('follower') })
+    }
+    return lists[side].has('*') || lists[side].has(`${partition}:${nodeId}`)
+  }
+
+  /** Counts this broker and all others that lead a partition whose throttled replica on `follower` is out of sync. */
+  #sendersTo (follower: NodeId, metadata: MetadataCache): number {
+    if (this.#revision !== metadata.revision) this.#senders.clear()
+    this.#revision = metadata.revision
+    const known = this.#senders.get(follower)
+    if (known !== undefined) return known
+    const senders = new Set([metadata.cluster.self])
+    for (const topic of metadata.topics()) {
+      if (topic.config[throttledReplicasName('follower')] === undefined) continue
+      for (const [partition, { leader, replicas, isr }] of topic.partitions.entries()) {
+        const catchesUp = leader !== noNode && replicas.includes(follower) && !isr.includes(follower)
+        if (catchesUp && this.#isListed(topic, partition, 'follower', follower)) senders.add(leader)
+      }
+    }
+    this.#senders.set(follower, senders.size)
+    return senders.size
+  }
+}
+
+function allOf (quotas: readonly Quota[]): Quota {
+  return {
+    isSpent: () => quotas.some(quota => quota.isSpent()),
+    charge: bytes => {
+      for (const quota of quotas) quota.charge(bytes)
+    }
+  }
+}

@@ -1,0 +1,26 @@
+/** Decides whether a broker sends the responses of a turn through io_uring, and wires that into a reactor thread. */
+import type { BrokerConfig } from '../../config/config.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { SendRing, sendRingProblem } from '../../linux/send-ring.ts'
+import { WriteBatch } from '../../net/write-batch.ts'
+
+/** Returns why each response needs a system call of its own; undefined if the broker uses io_uring. */
+export function batchedSendsProblem ({ io }: Pick<BrokerConfig, 'io'>): string | undefined {
+  return io === 'portable' ? 'io is portable' : sendRingProblem()
+}
+
+export function openWriteBatch (row: MetricRow, logger: Logger): WriteBatch {
+  row.set(metrics.uringThreads, 1)
+  return new WriteBatch({
+    openSender: memoryBytes => new SendRing(memoryBytes),
+    onSent: writes => {
+      row.add(metrics.uringCalls)
+      row.add(metrics.uringSends, writes)
+    },
+    onUnavailable: reason => {
+      row.set(metrics.uringThreads, 0)
+      logger.info({ reason }, 'io_uring is unavailable, so this thread sends its responses one by one')
+    }
+  })
+}

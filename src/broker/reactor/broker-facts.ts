@@ -1,0 +1,23 @@
+/** Collects what a broker reports about itself in response to DescribeBroker. */
+import { systemClock } from '../../base/clock.ts'
+import { ErrorCode } from '../../domain/error-code.ts'
+import { metricRows, metrics } from '../../base/metrics/metrics.ts'
+import { version } from '../../base/package-version.ts'
+import type { Disk } from '../../disk/disk.ts'
+import type { ResponseOf } from '../../protocol/api.ts'
+import type { describeBroker } from '../../protocol/apis/describe-broker.ts'
+import type { ReactorInit } from '../actor-specs.ts'
+
+export async function brokerFacts (init: ReactorInit, disk: Disk): Promise<ResponseOf<typeof describeBroker>> {
+  const { dataDir } = init.config
+  const usage = dataDir === 'memory' ? undefined : await disk.usage?.(dataDir).catch(() => undefined)
+  return {
+    errorCode: ErrorCode.NONE,
+    version,
+    startedMs: Math.round(systemClock.wallMs() - process.uptime() * 1000),
+    threads: metricRows(init.metrics).slice(0, init.threads).map(row => ({ connections: row.at(metrics.connections) })),
+    dataDir,
+    ...usage && { totalBytes: usage.usedBytes + usage.freeBytes, freeBytes: usage.freeBytes },
+    settings: init.shownSettings
+  }
+}

@@ -1,0 +1,151 @@
+/** Creates the actors that a broker has only once. Threads other than theirs never load this code. */
+import { join } from 'node:path'
+import { Controller } from '../../actors/controller/controller.ts'
+import type { BrokerRegistration } from '../../actors/controller/messages.ts'
+import { metadataGroupKey, metadataTopicId, timingFor } from '../../actors/controller/options.ts'
+import { TooOld } from '../../actors/controller/registration.ts'
+import type { JoinAttempted } from '../../actors/controller/rejoin.ts'
+import { GroupsInMemory } from '../../actors/groups/groups-in-memory.ts'
+import type { ActorId } from '../../base/ids.ts'
+import { featureRange } from '../../base/versions.ts'
+import { type CameBack, comeBack } from '../../discovery/rejoin.ts'
+import { spendReserve } from '../../disk/data-directory.ts'
+import { HardStateStore } from '../../disk/hard-state-store.ts'
+import { Votes } from '../../replica/votes.ts'
+import type { Actor } from '../../runtime/actor.ts'
+import { Unstartable } from '../../runtime/actors/cell.ts'
+import { controllerId, groupsId, peersId } from '../actor-specs.ts'
+import type { MainRequest } from '../main-request.ts'
+import { openMetadata } from './metadata-opening.ts'
+import { groupConfig } from '../partitions/partition-config.ts'
+import { partitionPlacer } from '../partitions/partition-placer.ts'
+import type { ReactorLogs } from '../partitions/reactor-logs.ts'
+import type { ReactorParts } from './reactor-parts.ts'
+import type { ReplicaFactory } from '../partitions/replica-factory.ts'
+import { reachableThreads } from './request-settings.ts'
+
+const partitionsMax = 50_000
+
+export interface ControllerParts extends ReactorParts {
+  readonly logs: ReactorLogs
+  readonly replicas: ReplicaFactory
+  /** Returns the size of all logs of the broker. */
+  readonly usedBytes: () => number
+}
+
+export async function openVotes ({ context, ports, logger }: ReactorParts): Promise<Actor> {
+  const folder = join(context.init.config.dataDir, 'meta')
+  const store = await HardStateStore.open(ports.disk, folder)
+  const isUnsure = store.mayLackStates(context.init.amnesia)
+  if (isUnsure) {
+    logger.warn(
+      { file: join(folder, 'hard-state') },
+      'stored votes are damaged; replicas vote again once they have heard from the others'
+    )
+  }
+  return new Votes(
+    store,
+    async () => await spendReserve(ports.disk, folder),
+    controllerId(context.threads),
+    isUnsure
+  )
+}
+
+export function openGroups ({ context, ports, logger }: ReactorParts): GroupsInMemory {
+  return new GroupsInMemory({
+    config: groupConfig(context.init.config),
+    controller: controllerId(context.threads),
+    random: ports.random,
+    wallMs: () => ports.clock.wallMs(),
+    warn: (fields, text) => logger.warn(fields, text)
+  })
+}
+
+/** @throws Unstartable  this version of the broker is too old for its cluster */
+export async function openController (
+  { context, ports, logger, logs, replicas, usedBytes }: ControllerParts
+): Promise<Actor> {
+  const { init, thread, threads } = context
+  const { config, membership, broker, raftAddress, directoryId } = init
+  const ofThreads = <Id>(idOf: (thread: number) => Id): Id[] =>
+    Array.from({ length: threads }, (_, index) => idOf(index))
+  const registration: BrokerRegistration = {
+    name: config.nodeId,
+    directoryId,
+    host: broker.host,
+    port: broker.port,
+    raftHost: raftAddress?.host ?? '',
+    raftPort: raftAddress?.port ?? 0,
+    rack: config.rack === '' ? null : config.rack,
+    features: featureRange,
+    ...init.listeners.length === 0 ? {} : { listeners: init.listeners }
+  }
+  const reportRejection = (reason: string, isServing: boolean): void => {
+    context.askMain?.({ kind: 'report-removal', reason, isServing } satisfies MainRequest).catch(() => {})
+  }
+  const notes = logs.notes(metadataTopicId, 0)
+  const { log, state, entries } = await openMetadata({ config, membership, registration, logs, replicas, logger })
+    .catch(error => {
+      if (!(error instanceof TooOld)) throw error
+      // The error ends a start. A broker that has already started would run on without a controller.
+      reportRejection(error.message, true)
+      throw new Unstartable(error.message)
+    })
+  return new Controller({
+    replica: replicas.make(metadataGroupKey, log, state, { amnesia: await notes.read(), notes }),
+    entries,
+    compaction: {
+      changesMax: Math.min(
+        config.raftControllerSnapshotFreq,
+        config.raftSnapshotEntries > 0 ? config.raftSnapshotEntries : Infinity
+      ),
+      overhead: config.raftCompactionOverhead
+    },
+    placer: partitionPlacer(context.placer, context.system.scheduler, logger, logs),
+    groups: groupsId(threads),
+    edges: ofThreads(index => index as ActorId),
+    peers: raftAddress === undefined
+      ? []
+      : [
+        peersId(threads, thread),
+        ...ofThreads(index => peersId(threads, index)).filter(id => id !== peersId(threads, thread))
+      ],
+    clusterId: membership.clusterId,
+    nodeId: membership.nodeId,
+    member: membership.member,
+    registration,
+    threads: reachableThreads(context),
+    founders: membership.metadataInitialVoters,
+    knownPeers: membership.peers,
+    isFresh: membership.fresh,
+    onRemoved: (reason, isServing) => ({
+      run: () => {
+        logger.error(
+          { reason },
+          `the cluster rejected this broker, which ${isServing ? 'stops' : 'waits and serves no clients'}`
+        )
+        reportRejection(reason, isServing)
+      }
+    }),
+    comeBack: (peers, yields) => ({
+      run: post => {
+        comeBack(
+          { config, membership, request: { ...registration, ...yields && { yields } }, calls: ports.calls },
+          peers
+        )
+          .catch((): CameBack => ({ peers: [], rejection: undefined }))
+          .then(back => post<JoinAttempted>({ kind: 'join-attempted', ...back }))
+      }
+    }),
+    random: ports.random,
+    defaultPartitions: config.numPartitions,
+    defaultReplicas: config.defaultReplicationFactor,
+    controllerVoters: config.controllerVoters,
+    partitionsMax,
+    // In a cluster, most new partitions may go to other brokers, so only one is checked for here.
+    shortageFor: partitions => ports.descriptors?.shortageFor(raftAddress === undefined ? partitions : 1),
+    timing: timingFor(config.brokerSessionMs),
+    usedBytes,
+    note: (fields, text) => logger.info(fields, text)
+  })
+}

@@ -1,0 +1,25 @@
+/** Decides to which requests a thread's deliveries of pending messages yield. */
+import { type ClientLoad, TurnShare, yieldingBudget } from '../../actors/pending/turn-share.ts'
+import { apiIndex, type MetricRow, metricRows, metrics } from '../../base/metrics/metrics.ts'
+import { apis } from '../../protocol/apis.ts'
+import type { ThreadContext } from '../../runtime/program.ts'
+import type { ReactorInit } from '../actor-specs.ts'
+
+/**
+ * Deliveries yield to the requests of all threads, because a request's connection, partition and consumer may each be
+ * on another. Fetches do not count, because the deliveries cause them. A consumer that waits for another topic still
+ * benefits, through the requests of that topic's producer.
+ */
+export function deliveryShare ({ init, system, thread }: ThreadContext<ReactorInit>): TurnShare {
+  const rows = metricRows(init.metrics)
+  const own = rows[1 + thread]!
+  const measure = (): ClientLoad => ({
+    brokerRequests: rows.reduce((sum, row) => sum + requestsIn(row), 0),
+    threadRequests: requestsIn(own),
+    threadBytes: own.at(metrics.appendedBytes)
+  })
+  return new TurnShare(() => system.turn, yieldingBudget(measure, () => system.now))
+}
+
+const requestsIn = (row: MetricRow): number =>
+  row.sum(metrics.requests) - row.at(metrics.requests, apiIndex(apis.fetch.key)) + row.sum(metrics.jobCommands)

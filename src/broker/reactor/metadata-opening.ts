@@ -1,0 +1,91 @@
+/** Opens this broker's metadata log and replays it. */
+import { Metadata } from '../../actors/controller/metadata/metadata.ts'
+import type { MetadataRecord } from '../../actors/controller/metadata/record.ts'
+import { metadataTopicId } from '../../actors/controller/options.ts'
+import { assertFit, assertLevel } from '../../actors/controller/registration.ts'
+import type { BrokerRegistration } from '../../actors/controller/messages.ts'
+import { LogEntries } from '../../replica/log-entries.ts'
+import type { ReplicaState } from '../../replica/replica-state.ts'
+import type { BrokerConfig } from '../../config/config.ts'
+import type { TopicId } from '../../base/ids.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { logConfig } from '../partitions/partition-config.ts'
+import type { Membership } from '../../discovery/membership.ts'
+import type { Log, LogConfig } from '../../log/log.ts'
+import type { LogDamage } from '../../log/recovery/recovery.ts'
+import type { ReactorLogs } from '../partitions/reactor-logs.ts'
+import type { ReplicaFactory } from '../partitions/replica-factory.ts'
+import { Unstartable } from '../../runtime/actors/cell.ts'
+
+/** Segments are kept small, because the entries below the snapshots are removed only in whole segments. */
+const segmentBytesMax = 16 * 1024 * 1024
+
+export interface OpenedMetadata {
+  readonly log: Log
+  readonly state: ReplicaState
+  readonly entries: LogEntries<MetadataRecord, Metadata>
+}
+
+export interface MetadataOpening {
+  readonly config: BrokerConfig
+  readonly membership: Membership
+  readonly registration: BrokerRegistration
+  readonly logs: ReactorLogs
+  readonly replicas: ReplicaFactory
+  readonly logger: Logger
+}
+
+/**
+ * @throws Unstartable  if the log is damaged and no other broker has a copy
+ * @throws TooOld  if the log shows that this version of the broker must not start
+ */
+export async function openMetadata (opening: MetadataOpening): Promise<OpenedMetadata> {
+  const { membership, registration, logs, logger } = opening
+  const hasOthers = membership.peers.length > 0
+  const isGone = hasOthers && await logs.isLost(metadataTopicId, 0, true)
+  if (isGone) {
+    logger.error(
+      {},
+      'metadata log is missing; fetching it again from the other brokers, and not voting until it is complete'
+    )
+    await logs.notes(metadataTopicId, 0).write('surely')
+  }
+  let opened = await open(opening)
+  let isNew = isGone
+  if ('damage' in opened && hasOthers) {
+    isNew = true
+    logger.error({ ...opened.damage }, 'metadata log is damaged; fetching it again from the other brokers')
+    await logs.giveUp(metadataTopicId, 0)
+    opened = await open(opening)
+  }
+  if (isNew) {
+    // With the log lost, only the folder listing shows which local partitions may now belong to other brokers.
+    const held = (await logs.held() as Map<TopicId, number[]>).entries().filter(([topicId]) =>
+      topicId !== metadataTopicId
+    ).toArray()
+    if ('entries' in opened) opened.entries.machine.held = () => held
+  }
+  if ('damage' in opened) throw new Unstartable(`the metadata log is damaged: ${opened.damage.reason}`)
+  const { entries } = opened
+  assertLevel(entries.machine.state.featureLevel, registration)
+  for (const record of entries.uncommitted()) assertFit(record, registration)
+  return opened
+}
+
+async function open (
+  { config, membership, logs, replicas }: MetadataOpening
+): Promise<OpenedMetadata | { readonly damage: LogDamage }> {
+  const founders = membership.metadataInitialVoters
+  const entries = new LogEntries<MetadataRecord, Metadata>(new Metadata(founders))
+  const state = replicas.state(founders.map(({ member }) => member), entries)
+  const ofTopics = logConfig(config, {})
+  const metadataConfig: LogConfig = {
+    ...ofTopics,
+    flush: 'always',
+    retentionMs: -1,
+    retentionBytes: -1,
+    segmentBytesMax: Math.min(ofTopics.segmentBytesMax, segmentBytesMax)
+  }
+  const opened = await logs.open(metadataTopicId, 0, metadataConfig, state)
+  return opened.state === 'damaged' ? opened : { log: opened.log, state, entries }
+}

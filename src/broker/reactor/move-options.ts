@@ -1,0 +1,27 @@
+/** Connects the moves of a thread's connections to the runtime and to the other threads' metrics. */
+import type { ThreadIndex } from '../../base/ids.ts'
+import { metricRows, metrics } from '../../base/metrics/metrics.ts'
+import { copySocket, nameSocket } from '../../linux/socket-copy.ts'
+import type { MoveOptions } from '../../net/kafka/moves/connection-moves.ts'
+import type { ThreadLoad } from '../../net/kafka/moves/thread-load.ts'
+import { threadOf } from '../../runtime/actors/placement.ts'
+import type { ThreadContext } from '../../runtime/program.ts'
+import type { ReactorInit } from '../actor-specs.ts'
+
+/** Returns undefined if connections stay on the thread that accepts them. */
+export function moveOptions (context: ThreadContext<ReactorInit>, load: ThreadLoad): MoveOptions | undefined {
+  const { init: { movesConnections, listenerConfigs, metrics: words }, system, thread, openPort } = context
+  if (movesConnections !== true || openPort === undefined) return undefined
+  const [, ...rows] = metricRows(words)
+  return {
+    thread,
+    listeners: listenerConfigs,
+    threadOf: actor => threadOf(system.placement.lookup(actor)),
+    utilizationOf: other => rows[other]!.at(metrics.loopUtilization),
+    isOverloaded: other => rows[other]!.at(metrics.overloaded) === 1,
+    load,
+    nameSocket,
+    copySocket,
+    openPort: other => openPort(other as ThreadIndex)
+  }
+}

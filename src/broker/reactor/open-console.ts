@@ -1,0 +1,109 @@
+/** Connects the console's gate on a thread to its gateway. The first request for the gate loads this module. */
+import type { HostPort } from '../../base/address.ts'
+import { protocolRange } from '../../base/versions.ts'
+import type { Gateway } from '../../net/gateway/gateway.ts'
+import { ConsoleGate, type ConsoleGateParts } from '../../net/http/console/console-gate.ts'
+import { DialPort, type DialTargets } from '../../net/http/console/dial-port.ts'
+import { FrameKey, helloFrame, Purpose } from '../../net/peers/frames.ts'
+import type { Caller } from '../../security/caller.ts'
+import type { DialResponse, LinkRoute } from '../../security/delegation.ts'
+import type { ReactorInit } from '../actor-specs.ts'
+import type { ReactorPorts } from './reactor-ports.ts'
+
+export interface ConsoleParts extends Pick<DialTargets, 'accept'> {
+  readonly init: ReactorInit
+  readonly ports: Pick<ReactorPorts, 'clock' | 'securityFiles'>
+  readonly gateway: Gateway
+}
+
+export async function openConsole (parts: ConsoleParts): Promise<ConsoleGate> {
+  const { init, gateway, accept } = parts
+  const [{ logins, signIn }, tlsOf] = await Promise.all([openLogins(parts), linkTls(parts)])
+  const dialPort = new DialPort({ route: (to, caller) => route(parts, to, caller, tlsOf()), accept })
+  await dialPort.listen()
+  const gate = new ConsoleGate({
+    socket: init.consoleSocket!,
+    dialAt: dialPort.socket,
+    broker: init.broker,
+    hosts: init.config.httpHosts,
+    metadata: gateway.metadata,
+    publicUrl: init.config.httpPublicUrl,
+    logins,
+    signIn
+  })
+  gateway.attach({
+    sweep: () => {},
+    end: () => {
+      dialPort.close()
+      gate.close()
+    }
+  })
+  return gate
+}
+
+async function openLogins (
+  { init, ports, gateway: { logins, audit } }: ConsoleParts
+): Promise<Pick<ConsoleGateParts, 'logins' | 'signIn'>> {
+  if (logins === undefined) return { logins }
+  const { config } = init
+  const [{ ConsoleLogins }, { Cookies }, signing] = await Promise.all([
+    import('../../net/http/console/console-logins.ts'),
+    import('../../net/http/console/cookies.ts'),
+    config.oauthClientId === '' ? undefined : import('../../net/http/console/sign-in.ts')
+  ])
+  // A standalone broker may have no cluster secret. Its cookies then end with its process.
+  const own = [Buffer.from(init.consoleSocket!.key)]
+  const wallMs = (): number => ports.clock.wallMs()
+  const cookies = new Cookies({
+    clusterId: init.broker.clusterId,
+    loginMs: config.httpLoginMs,
+    secrets: () => ports.securityFiles.current.clusterSecrets ?? own,
+    stampOf: caller => logins.stampOf(caller),
+    wallMs
+  })
+  const publicUrl = config.httpPublicUrl
+  return {
+    logins: new ConsoleLogins({ logins, audit, cookies, wallMs, publicUrl, hasSignIn: signing !== undefined }),
+    signIn: signing && new signing.SignIn({ settings: config, files: ports.securityFiles, logins, cookies })
+  }
+}
+
+/** Returns a function, because the secret can be replaced. Unlike a link, a client never falls back to plaintext. */
+async function linkTls ({ init: { config, raftAddress }, ports }: ConsoleParts): Promise<() => LinkRoute['tls']> {
+  if (raftAddress === undefined || config.securityMode === 'off' || config.securityLinks === 'plain') {
+    return () => undefined
+  }
+  const { contextOptions: options, linkKeyOf } = await import('../../net/peers/link-security.ts')
+  return () => {
+    const { identity, psk } = linkKeyOf(ports.securityFiles.current.clusterSecrets![0]!)
+    return { options, identity, psk: Buffer.from(psk).toString('base64') }
+  }
+}
+
+function route ({ init, gateway }: ConsoleParts, to: HostPort, caller: Caller, tls: LinkRoute['tls']): DialResponse {
+  const isWanted = ({ host, port }: HostPort): boolean => host === to.host && port === to.port
+  if (isWanted(init.broker)) return { kind: 'connected' }
+  // A broker that has been replaced may have left its address to another.
+  const matches = gateway.metadata.cluster.brokers.filter(isWanted)
+  const broker = matches.find(({ fenced }) => !fenced) ?? matches[0]
+  if (broker === undefined) return { kind: 'refused', reason: 'no broker of the cluster has this address' }
+  const hello = helloFrame({
+    versionMin: protocolRange.min,
+    versionMax: protocolRange.max,
+    clusterId: init.broker.clusterId,
+    from: init.membership.member,
+    nodeName: init.config.nodeId,
+    directoryId: init.directoryId,
+    to: broker.member,
+    purpose: Purpose.client,
+    thread: 0,
+    caller
+  })
+  return {
+    kind: 'elsewhere',
+    address: { host: broker.raftHost, port: broker.raftPort },
+    hello: Buffer.from(hello).toString('base64'),
+    welcomeKey: FrameKey.welcome,
+    tls
+  }
+}

@@ -1,0 +1,76 @@
+/** Opens a listener's port, and handles the case that another program took the port after the broker reserved it. */
+import type { ListenerConfig } from '../../config/listeners.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { formatAddress } from '../../base/address.ts'
+import type { ProxiedConnections } from '../../net/proxied-connections.ts'
+import { RateLimitedLogger } from '../../net/rate-limited-logger.ts'
+import { Unstartable } from '../../runtime/actors/cell.ts'
+import type { ReactorSpec } from '../actor-specs.ts'
+import { jobsPortTaken } from '../log-lines/jobs-port.ts'
+import type { ReactorPorts } from './reactor-ports.ts'
+
+export interface ListenerParts {
+  readonly config: ListenerConfig
+  readonly ports: Pick<ReactorPorts, 'listen' | 'clock'>
+  readonly logger: Logger
+  readonly accept: (handle: unknown, remote: string) => void
+  /** Whether the broker is starting, so that no client relies on the port yet. */
+  readonly isStart: boolean
+}
+
+/**
+ * @returns undefined if the port is taken and the listener is optional
+ * @throws Unstartable  if a thread's own port is taken at the start
+ */
+export async function openListener (
+  { host, port, reusePort, optional, isFirst, ofThread }: Extract<ReactorSpec, { type: 'listener' }>,
+  parts: ListenerParts
+): Promise<{ close(): void } | undefined> {
+  const { config, ports, logger, accept, isStart } = parts
+  const proxied = config.proxies.length === 0 ? undefined : await behindProxies(parts)
+  try {
+    const listener = await ports.listen({
+      host,
+      port,
+      reusePort,
+      accept: proxied === undefined ? accept : (handle, remote) => proxied.accept(handle, remote),
+      onError: error => logger.warn({ reason: error.message }, "cannot accept a client's connection")
+    })
+    return {
+      close: () => {
+        listener.close()
+        proxied?.close()
+      }
+    }
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
+    if (optional === true) {
+      if (isFirst === true) logger.warn({ port }, jobsPortTaken)
+      return undefined
+    }
+    if (ofThread === true && isStart) {
+      throw new Unstartable(
+        `another program listens on ${
+          formatAddress({ host, port })
+        }, which a thread of this broker needs; choose other ports with thread_port`
+      )
+    }
+    throw error
+  }
+}
+
+async function behindProxies ({ config, ports, logger, accept }: ListenerParts): Promise<ProxiedConnections> {
+  const { ProxiedConnections } = await import('../../net/proxied-connections.ts')
+  const warnings = new RateLimitedLogger(logger)
+  return new ProxiedConnections({
+    proxies: config.proxies,
+    accept,
+    onRejected: (remote, reason) =>
+      warnings.warn(
+        reason,
+        ports.clock.monotonicMs(),
+        { remote, listener: config.name },
+        `connection from an address in proxies closed: ${reason}`
+      )
+  })
+}

@@ -1,0 +1,52 @@
+/** Starts the history and the alerts on thread 0, and responds to the queries of all threads. */
+import { join } from 'node:path'
+import type { Logger } from '../../base/logging/logger.ts'
+import { gaugesOf } from '../../monitor/gauges.ts'
+import { Monitor } from '../../monitor/monitor.ts'
+import { MonitorFiles } from '../../monitor/monitor-files.ts'
+import type { MonitorQuery } from '../../net/gateway/monitor-queries.ts'
+import { Sampler, type SamplerParts } from './sampler.ts'
+
+export interface OpenMonitor {
+  respond(query: MonitorQuery): Promise<object>
+  /** Ends the sampling, before the hand-over of partitions can resolve the alerts on their groups and tubes. */
+  stop(): void
+  close(): Promise<void>
+}
+
+export function openMonitor (parts: SamplerParts, logger: Logger): OpenMonitor {
+  const { init: { config, broker: { clusterId, nodeId } }, clock, disk, gateway } = parts
+  const isController = (): boolean => gateway()?.metadata.cluster.controller === nodeId
+  // The broker's start does not wait for the files.
+  const opened = Monitor.open({
+    config,
+    sender: { clusterId, clusterName: config.clusterName, broker: config.nodeId, publicUrl: config.httpPublicUrl },
+    clock,
+    logger,
+    files: config.dataDir === 'memory' ? undefined : new MonitorFiles(disk, join(config.dataDir, 'meta'), logger),
+    sampler: new Sampler(parts),
+    cluster: () => ({ isController: isController(), silences: gateway()?.metadata.cluster.silences ?? [] })
+  })
+  opened.then(async monitor => await monitor.run(), error => logger.error({ error }, 'cannot start history and alerts'))
+  return {
+    respond: async query => {
+      const monitor = await opened
+      switch (query.what) {
+        case 'history': {
+          const { series, ...times } = await monitor.history(query.range, query.names, query.key)
+          return { ...times, series: series.map(one => ({ ...one, values: new Uint8Array(one.values.buffer) })) }
+        }
+        case 'alerts':
+          return monitor.describeAlerts()
+        case 'test':
+          return await monitor.testWebhooks(query.name)
+        case 'gauges':
+          return gaugesOf(monitor, isController())
+      }
+    },
+    stop: () => {
+      opened.then(monitor => monitor.stop(), () => {})
+    },
+    close: async () => await opened.then(async monitor => await monitor.close(), () => {})
+  }
+}

@@ -1,0 +1,46 @@
+/** Creates a thread's links to other brokers. A standalone broker never loads this code. */
+import { electionTimeoutMs } from '../../config/config.ts'
+import type { ActorId } from '../../base/ids.ts'
+import { discoveredOf } from '../../discovery/membership.ts'
+import { readJoinRequest } from '../../discovery/responses.ts'
+import type { PreparedHandle } from '../../net/client-socket.ts'
+import { PeerLinks } from '../../net/peers/peer-links.ts'
+import { peerLimits } from '../../net/peers/peer-links-options.ts'
+import type { ListenAt } from '../../net/peers/transport.ts'
+import type { Actor } from '../../runtime/actor.ts'
+import { controllerId, peersId } from '../actor-specs.ts'
+import type { ReactorParts } from './reactor-parts.ts'
+import { remoteKinds } from './remote-kinds.ts'
+
+export async function openPeers (
+  { context, ports, metrics, logger }: ReactorParts,
+  listen: ListenAt | undefined,
+  self: ActorId,
+  acceptClient: (handle: PreparedHandle) => void
+): Promise<Actor> {
+  const { init, system, thread, threads } = context
+  const { config, membership, directoryId, raftAddress, incarnation } = init
+  const { clusterId, member, nodeId, metadataInitialVoters: founders, peers } = membership
+  const me = { nodeName: config.nodeId, directoryId, address: raftAddress! }
+  return await PeerLinks.open({
+    identity: { clusterId, member, nodeName: config.nodeId, directoryId, incarnation },
+    thread,
+    links: Array.from({ length: threads }, (_, index) => peersId(threads, index)),
+    controller: controllerId(threads),
+    listen,
+    discovered: () => discoveredOf({ clusterId, nodeId, member, founders, peers }, me),
+    readJoin: readJoinRequest,
+    remoteKinds,
+    electionTimeoutMs: electionTimeoutMs(config),
+    // A topic's `max.message.bytes` may exceed the broker's, so a batch can be as large as a request.
+    limits: peerLimits(Math.max(config.messageMaxBytes, config.maxRequestBytes))
+  }, {
+    self,
+    runtime: system,
+    transport: ports.transport,
+    acceptClient,
+    random: ports.random,
+    metrics,
+    logger
+  })
+}

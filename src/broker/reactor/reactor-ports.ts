@@ -1,0 +1,173 @@
+/**
+ * The interface from a reactor thread to the outside world: time, randomness, files, sockets, other threads and
+ * logging. The production ports are created here. A simulator passes its own and runs the same code on them.
+ */
+import type { PendingJobs } from '../../actors/jobs/pending-jobs.ts'
+import type { Schedules } from '../../actors/pending/schedules/schedules.ts'
+import { type Clock, systemClock } from '../../base/clock.ts'
+import { openLog, type LogOutput } from '../../base/logging/logger.ts'
+import { MetricRow } from '../../base/metrics/metrics.ts'
+import { cryptoRandom, type RandomSource } from '../../base/prng.ts'
+import { pathPrefixOf } from '../../base/public-url.ts'
+import type { ZoneTable } from '../../base/timing/zones.ts'
+import type { PeerCalls as PeerCallsPort } from '../../discovery/peer-calls.ts'
+import { Descriptors } from '../../disk/descriptors.ts'
+import { diskQuotas, RealDisk, type Disk } from '../../disk/disk.ts'
+import { MemoryDisk } from '../../disk/memory-disk.ts'
+import { reportingDisk } from '../../disk/reporting-disk.ts'
+import { openBatchPolicy } from '../../linux/batch-policy.ts'
+import { IdleCores } from '../../linux/idle-cores.ts'
+import { trimMemory } from '../../linux/trim-memory.ts'
+import type { CachedFiles } from '../../log/reading/segment-ranges.ts'
+import { type ClientSockets, nodeSockets } from '../../net/client-socket.ts'
+import { httpLimits, HttpServer, type HttpPages, type OpenConsole } from '../../net/http/http-server.ts'
+import { Listener, type ListenOptions } from '../../net/listener.ts'
+import type { HttpPort } from '../../net/kafka/kafka-server.ts'
+import { SocketTransport } from '../../net/peers/socket-transport.ts'
+import type { Transport } from '../../net/peers/transport.ts'
+import { PeerCalls } from '../../net/peers/peer-calls.ts'
+import type { ReactorInit } from '../actor-specs.ts'
+import { openWriteBatch } from './batched-sends.ts'
+import type * as ControlActors from './control-actors.ts'
+import type * as Coordinators from '../partitions/coordinator-shards.ts'
+import { loadLate } from '../load-late.ts'
+import type { openJobs } from './open-jobs.ts'
+import type { openMonitor } from './open-monitor.ts'
+import type { openPeers } from './open-peers.ts'
+import type { ClientTls } from '../security/open-tls.ts'
+import { openBulkSockets, openPageCache } from './sendfile.ts'
+import type { ThreadContext } from '../../runtime/program.ts'
+import { nodeScheduler } from '../../runtime/actors/scheduler.ts'
+import type { Audit } from '../../security/audit.ts'
+import { SecurityFiles } from '../../security/security-files.ts'
+import { peerAssemblyBytes } from './thread-budgets.ts'
+
+/** As `decompress` of record/compression. */
+export type Decompress = (codec: number, bytes: Uint8Array, bytesMax: number) => Uint8Array
+
+export interface ReactorPorts {
+  readonly clock: Clock
+  /** The time zones of schedules; those of Node.js by default. */
+  readonly zones?: ZoneTable | undefined
+  readonly random: RandomSource
+  readonly disk: Disk
+  /** Whether other threads see the same disk, so that compaction can be offloaded to them. */
+  readonly diskIsShared: boolean
+  /** Undefined if file descriptors are unlimited. */
+  readonly descriptors?: Descriptors
+  /** Undefined if fetches are always copied. */
+  readonly pageCache?: CachedFiles | undefined
+  readonly log: LogOutput
+  /** The certificates and secrets, which the main thread reloads. */
+  readonly securityFiles: SecurityFiles
+  readonly sockets: ClientSockets
+  /** Carries frames to and from other brokers. */
+  readonly transport: Transport
+  /** Makes discover and join calls to brokers that may not know this one. */
+  readonly calls: PeerCallsPort
+  listen(options: ListenOptions): Promise<{ close(): void }>
+  /** Secures the transport and prepares TLS for listeners. Absent if there is no `security.dir`. */
+  readonly openTls?: ((audit: Audit) => Promise<ClientTls>) | undefined
+  http(pages: HttpPages, openConsole?: OpenConsole): HttpPort
+  /** Loads the history and the alerts. Absent on all threads but the first, and if they are off. */
+  readonly loadMonitor?: (() => Promise<typeof openMonitor>) | undefined
+  /** These load code that many threads never need. Loading takes real time, which a simulator must avoid. */
+  decompress(): Promise<Decompress>
+  openJobs(): Promise<typeof openJobs>
+  openPeers(): Promise<typeof openPeers>
+  controlActors(): Promise<typeof ControlActors>
+  readonly coordinators: () => Promise<typeof Coordinators>
+  readonly pendingJobs: () => Promise<typeof PendingJobs>
+  readonly schedules: () => Promise<typeof Schedules>
+  /** Calls back every `periodMs`, until the returned function is called. The timer does not keep the process alive. */
+  every(periodMs: number, callback: () => void): () => void
+  sleep(delayMs: number): Promise<void>
+  /** Returns freed memory to the system. Absent on the portable path. */
+  readonly trimMemory?: (() => void) | undefined
+  /** Absent on the portable path. */
+  readonly openBatchPolicy?: typeof openBatchPolicy | undefined
+  /** Returns the fraction of the time since the last call in which this thread was busy. */
+  utilization(): number
+  /** Returns the mean number of further cores that the process could have used since the last call. */
+  idleCores(): number
+}
+
+export function nodePorts (
+  { init, thread, threads }: ThreadContext<ReactorInit>,
+  clock: Clock = systemClock
+): ReactorPorts {
+  const { config } = init
+  const descriptors = Descriptors.ofProcess()
+  const log = openLog(init.logger, { node: config.nodeId, thread }, false)
+  const row = new MetricRow(init.metrics, 1 + thread)
+  const securityFiles = new SecurityFiles(init.securityFiles)
+  const transport = new SocketTransport({
+    assemblyBytesMax: peerAssemblyBytes(init),
+    onAcceptError: error => log.logger.warn({ reason: error.message }, 'cannot accept a connection of another broker')
+  })
+  const idleCores = new IdleCores()
+  let last = performance.eventLoopUtilization()
+  return {
+    clock,
+    random: cryptoRandom,
+    disk: config.dataDir === 'memory'
+      ? new MemoryDisk(clock)
+      : reportingDisk(
+        new RealDisk(diskQuotas(init.poolSize, threads), descriptors, {
+          isPrivate: config.securityMode !== 'off',
+          allowsDirect: config.io === 'auto'
+        }),
+        log.logger
+      ),
+    diskIsShared: config.dataDir !== 'memory',
+    descriptors,
+    pageCache: openPageCache(config, row, log.logger),
+    log,
+    securityFiles,
+    sockets: {
+      ...nodeSockets,
+      batch: init.batchesSends === true ? openWriteBatch(row, log.logger) : undefined,
+      bulk: openBulkSockets(config)
+    },
+    transport,
+    calls: new PeerCalls({ transport, scheduler: nodeScheduler, logger: log.logger }),
+    listen: async options => await Listener.listen(options),
+    openTls: config.securityDir === '' ? undefined : async audit => {
+      const { openClientTls, secureLinks } = await import('../security/open-tls.ts')
+      const parts = {
+        audit,
+        files: securityFiles,
+        scheduler: nodeScheduler,
+        metrics: row,
+        logger: log.logger,
+        descriptorShortage: (descriptor: number) => descriptors.shortageAt(descriptor)
+      }
+      secureLinks(transport, config, parts)
+      return openClientTls(parts)
+    },
+    http: (pages, openConsole) => new HttpServer(pages, httpLimits, openConsole, pathPrefixOf(config.httpPublicUrl)),
+    loadMonitor: thread > 0 || config.monitorIntervalMs === 0
+      ? undefined
+      : async () => (await import('./open-monitor.ts')).openMonitor,
+    decompress: async () => (await import('../../record/compression.ts')).decompress,
+    openJobs: async () => (await import('./open-jobs.ts')).openJobs,
+    openPeers: async () => (await import('./open-peers.ts')).openPeers,
+    controlActors: async () => await import('./control-actors.ts'),
+    coordinators: loadLate(async () => await import('../partitions/coordinator-shards.ts')),
+    pendingJobs: loadLate(async () => (await import('../../actors/jobs/pending-jobs.ts')).PendingJobs),
+    schedules: loadLate(async () => (await import('../../actors/pending/schedules/schedules.ts')).Schedules),
+    every: (periodMs, callback) => {
+      const timer = setInterval(callback, periodMs).unref()
+      return () => clearInterval(timer)
+    },
+    sleep: async delayMs => await new Promise(resolve => setTimeout(resolve, delayMs)),
+    trimMemory: config.io === 'portable' ? undefined : trimMemory,
+    openBatchPolicy: config.io === 'portable' ? undefined : openBatchPolicy,
+    idleCores: () => idleCores.measure(),
+    utilization: () => {
+      const { utilization } = performance.eventLoopUtilization(last)
+      last = performance.eventLoopUtilization()
+      return utilization
+    }
+  }
+}

@@ -1,0 +1,253 @@
+/** Takes the samples for history and alerts on thread 0, from the shared counters, the metadata and the actors. */
+import { setImmediate } from 'node:timers/promises'
+import { noNode, type TopicImage } from '../../actors/controller/messages.ts'
+import type { TubeCounts } from '../../actors/jobs/messages.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { TopicId } from '../../base/ids.ts'
+import { holdsDeadLetters } from '../../domain/dead-letters.ts'
+import { isInternal, jobsTopic } from '../../domain/internal-topics.ts'
+import { type MetricRow, metricRows, metrics } from '../../base/metrics/metrics.ts'
+import { residentBytes } from '../../base/metrics/resident-memory.ts'
+import { addTopicMetrics } from '../../base/metrics/topic-metrics.ts'
+import type { Disk, DiskUsage } from '../../disk/disk.ts'
+import { type Counters, sampleBroker, sampleTopics, totalsOf } from '../../monitor/counter-samples.ts'
+import { GroupWatch, type Offsets, sampleOffsets } from '../../monitor/offset-samples.ts'
+import { lagStepMs } from '../../monitor/rules.ts'
+import { Sample } from '../../monitor/sample.ts'
+import { offlinePartitions, replicasBehindByBroker } from '../../net/gateway/cluster-status.ts'
+import { settingsInForce } from '../../net/gateway/claims.ts'
+import type { Gateway } from '../../net/gateway/gateway.ts'
+import { GroupLagReader } from '../../net/http/group-lag.ts'
+import { partitionRanges } from '../../net/http/partition-ranges.ts'
+import { readTubes } from '../../net/http/tube-counts.ts'
+import type { ReactorInit } from '../actor-specs.ts'
+
+/** Offsets take two requests for each partition, so they are read only for every third sample. */
+const intervalsPerOffsets = 3
+const orderedPartitionsMax = 2000
+/** The least time between two fresh samples, so that any number of clients cause a bounded load. */
+const freshMsMin = 1000
+/** The same for their offsets, for each partition that the last reading had. */
+const freshMsPerPartition = 2
+/** The longest wait for the disk or for actors. A value that takes longer is missing from the sample. */
+const waitMsMax = 4000
+/** The time after which the sampler lets the thread serve its clients. */
+const sliceMs = 2
+
+interface Readings {
+  readonly counters: Counters
+  readonly tubes: ReadonlyMap<string, TubeCounts> | undefined
+  readonly offsets: Offsets | undefined
+  readonly offsetsBefore: Offsets | undefined
+  readonly sample: Sample
+}
+
+export interface SamplerParts {
+  readonly init: ReactorInit
+  readonly clock: Clock
+  readonly disk: Disk
+  /** Returns the current incarnation of the thread's network actor. */
+  readonly gateway: () => Gateway | undefined
+}
+
+export class Sampler {
+  readonly #parts: SamplerParts
+  readonly #rows: readonly MetricRow[]
+  readonly #groups: GroupWatch
+  readonly #lagReaders = new WeakMap<Gateway, GroupLagReader>()
+  #regular: Promise<Readings>
+  #fresh: Readings | undefined
+  #refreshing: Promise<Readings> | undefined
+  #usage: Promise<DiskUsage | undefined> | undefined
+  #partitionsRead = 0
+  #sliceStartMs = 0
+
+  constructor (parts: SamplerParts) {
+    this.#parts = parts
+    this.#rows = metricRows(parts.init.metrics)
+    this.#groups = new GroupWatch(lagStepMs(parts.init.config))
+    const unread = { tubes: undefined, offsets: undefined, offsetsBefore: undefined, sample: new Sample() }
+    this.#regular = this.#counters().then(counters => ({ counters, ...unread }))
+  }
+
+  async next (): Promise<Sample> {
+    const before = await this.#regular
+    const everyMs = (intervalsPerOffsets - 0.5) * this.#parts.init.config.monitorIntervalMs
+    const after = await this.#read(before, everyMs, before.offsets)
+    this.#regular = Promise.resolve(after)
+    if (this.#ageMs(this.#fresh?.counters) > everyMs) this.#fresh = undefined
+    return after.sample
+  }
+
+  async fresh (): Promise<Sample> {
+    const { monitorIntervalMs: intervalMs } = this.#parts.init.config
+    const regular = await this.#regular
+    const isNewer = this.#ageMs(this.#fresh?.counters) < this.#ageMs(regular.counters)
+    const before = isNewer ? this.#fresh! : regular
+    const msMin = Math.min(freshMsMin, intervalMs)
+    if (this.#ageMs(before.counters) < msMin && before.offsets !== undefined) return before.sample
+    // Groups commit every few seconds, so their rates need a longer time than the others.
+    const base = this.#ageMs(regular.offsets) < intervalMs ? regular.offsetsBefore : regular.offsets
+    this.#refreshing ??= this.#read(before, msMin + freshMsPerPartition * this.#partitionsRead, base).finally(() => {
+      this.#refreshing = undefined
+    })
+    this.#fresh = await this.#refreshing
+    return this.#fresh.sample
+  }
+
+  /** @param base  the offsets with which new ones are compared */
+  async #read (before: Readings, offsetsEveryMs: number, base: Offsets | undefined): Promise<Readings> {
+    const gateway = this.#parts.gateway()
+    const isReady = gateway?.metadata.ready === true
+    const counters = await this.#counters()
+    const isDue = isReady && this.#ageMs(before.offsets) >= offsetsEveryMs
+    const [usage, tubes, read] = await Promise.all([
+      inTime(this.#diskUsage()),
+      isReady ? inTime(this.#tubes(gateway)) : undefined,
+      isDue ? inTime(this.#offsets(gateway)) : undefined
+    ])
+    const [offsetsBefore, offsets] = isDue ? [base, read] : [before.offsetsBefore, before.offsets]
+
+    const sample = new Sample()
+    sampleBroker(sample, before.counters, counters, this.#parts.clock.wallMs())
+    sample.set('broker.memory', residentBytes())
+    for (const [thread, row] of this.#rows.slice(1).entries()) {
+      sample.set('thread.utilization', row.at(metrics.loopUtilization), String(thread))
+    }
+    if (usage !== undefined) {
+      sample.set('broker.diskUsed', usage.usedBytes / (usage.usedBytes + usage.freeBytes))
+      sample.set('broker.diskFree', usage.freeBytes)
+    }
+    sample.set('hasNoController', Number((gateway?.metadata.cluster.controller ?? noNode) === noNode))
+    if (isReady) {
+      sampleCluster(sample, gateway)
+      await this.#pause()
+      sampleTopics(sample, before.counters, counters, id => {
+        const topic = gateway.metadata.byId(id)
+        return topic === undefined || isInternal(topic)
+          ? undefined
+          : { name: topic.name, holdsDeadLetters: holdsDeadLetters(settingsInForce(topic, gateway)) }
+      })
+    }
+    await this.#pause()
+    const seconds = (counters.monotonicMs - before.counters.monotonicMs) / 1000
+    if (tubes !== undefined) sampleTubes(sample, before.tubes, tubes, seconds)
+    if (offsets !== undefined) sampleOffsets(sample, offsetsBefore, offsets)
+    await this.#pause()
+    return { counters, tubes, offsets, offsetsBefore, sample }
+  }
+
+  async #counters (): Promise<Counters> {
+    const { init: { topicMetrics, threads }, clock } = this.#parts
+    const { user, system } = process.cpuUsage()
+    const topics = new Map<TopicId, number[]>()
+    const monotonicMs = this.#sliceStartMs = clock.monotonicMs()
+    const counters = { monotonicMs, totals: totalsOf(this.#rows), topics, cpuSeconds: (user + system) / 1e6 }
+    for (let thread = 0; thread < threads; thread++) {
+      addTopicMetrics(topics, topicMetrics, thread, threads)
+      await this.#pause()
+    }
+    return counters
+  }
+
+  /** Shares one request, so that requests do not pile up while the disk hangs. */
+  async #diskUsage (): Promise<DiskUsage | undefined> {
+    const { disk, init } = this.#parts
+    this.#usage ??= disk.usage?.(init.config.dataDir).catch(() => undefined).finally(() => {
+      this.#usage = undefined
+    })
+    return await this.#usage
+  }
+
+  /** Returns no tubes if another broker leads the queue, and undefined if it is unknown who does. */
+  async #tubes (gateway: Gateway): Promise<Map<string, TubeCounts> | undefined> {
+    const { metadata } = gateway
+    const { metricsTubes } = this.#parts.init.config
+    const leader = metadata.byName(jobsTopic.name)?.partitions[0]?.leader
+    if (metricsTubes === 0 || (leader !== metadata.cluster.self && leader !== noNode)) return new Map()
+    const listed = await readTubes(gateway, metricsTubes)
+    return listed && new Map(listed.tubes.map(tube => [tube.name, tube]))
+  }
+
+  async #offsets (gateway: Gateway): Promise<Offsets> {
+    const { init: { config }, clock } = this.#parts
+    const reader = this.#lagReaders.get(gateway) ?? new GroupLagReader(gateway, config.metricsGroupPartitions)
+    this.#lagReaders.set(gateway, reader)
+    const ordered = orderedTopics(gateway.metadata.topics())
+    const wanted = ordered.flatMap(topic => topic.partitions.map((_, index) => ({ topic, index })))
+    const [lags, ranges] = await Promise.all([
+      config.metricsGroupPartitions === 0 ? { groups: [] } : reader.read(),
+      partitionRanges(gateway, wanted)
+    ])
+    const monotonicMs = clock.monotonicMs()
+    const orderedEnds = new Map(
+      ordered.map(({ name, partitions }) => [name, partitions.map(partition => ranges.get(partition)?.end ?? NaN)])
+    )
+    this.#partitionsRead = (lags?.groups ?? []).flatMap(({ topics }) => topics)
+      .reduce((sum, { partitions }) => sum + partitions.length, wanted.length)
+    const groups = lags && await this.#groups.read(lags.groups, monotonicMs, () => this.#pause())
+    return { monotonicMs, groups, orderedEnds }
+  }
+
+  #pause (): Promise<void> | undefined {
+    const { clock } = this.#parts
+    if (clock.monotonicMs() - this.#sliceStartMs < sliceMs) return undefined
+    return setImmediate().then(() => {
+      this.#sliceStartMs = clock.monotonicMs()
+    })
+  }
+
+  #ageMs (reading: { readonly monotonicMs: number } | undefined): number {
+    return this.#parts.clock.monotonicMs() - (reading?.monotonicMs ?? -Infinity)
+  }
+}
+
+/** A network actor that has crashed never completes its requests, so its own timers do not suffice. */
+async function inTime<T> (work: Promise<T>): Promise<T | undefined> {
+  const late = Promise.withResolvers<undefined>()
+  const timer = setTimeout(() => late.resolve(undefined), waitMsMax).unref()
+  return await Promise.race([work, late.promise]).finally(() => clearTimeout(timer))
+}
+
+function orderedTopics (topics: Iterable<TopicImage>): TopicImage[] {
+  let remaining = orderedPartitionsMax
+  return Iterator.from(topics).filter(({ slots, partitions: { length } }) => {
+    if (slots === undefined || length < 2 || length > remaining) return false
+    remaining -= length
+    return true
+  }).toArray()
+}
+
+/** Without a controller the metadata may be stale, so the state of the cluster is unknown. */
+function sampleCluster (sample: Sample, { metadata }: Gateway): void {
+  const { cluster } = metadata
+  if (cluster.controller === noNode) return
+  const behind = replicasBehindByBroker(metadata.topics())
+  for (const { nodeId, name, fenced } of cluster.brokers) {
+    sample.set('isDown.broker', Number(fenced && nodeId !== cluster.self), name)
+    sample.set('behind.broker', behind.get(nodeId) ?? 0, name)
+  }
+  sample.set('offline', offlinePartitions(cluster, metadata.topics()))
+}
+
+function sampleTubes (
+  sample: Sample,
+  before: Readings['tubes'],
+  tubes: ReadonlyMap<string, TubeCounts>,
+  seconds: number
+): void {
+  sample.measured('tube.oldestReady', 'tube.buried')
+  for (const [name, tube] of tubes) {
+    for (const state of ['ready', 'delayed', 'reserved', 'buried'] as const) {
+      sample.set(`tube.${state}`, tube[state], name)
+    }
+    sample.set('tube.oldestReady', tube.oldestReadyMs / 1000, name)
+    sample.set('isHeld.tube', Number(tube.pauseLeftMs > 0 || tube.heldBy !== undefined), name)
+    if (before === undefined) continue
+    for (const counter of ['put', 'deleted'] as const) {
+      // The counters of a tube start again when it has been empty, and with each leader.
+      const earlier = before.get(name)?.[counter] ?? 0
+      sample.set(`tube.${counter}`, (tube[counter] - (earlier > tube[counter] ? 0 : earlier)) / seconds, name)
+    }
+  }
+}

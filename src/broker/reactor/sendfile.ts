@@ -1,0 +1,28 @@
+/** Decides whether a broker sends large fetches with `sendfile`, and wires that into a reactor thread. */
+import type { BrokerConfig } from '../../config/config.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { type MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { BulkSockets } from '../../linux/bulk-sockets.ts'
+import { ffiProblem } from '../../linux/ffi.ts'
+import { PageCache } from '../../linux/page-cache.ts'
+
+/** Returns why the broker copies all fetches; undefined if it uses `sendfile`. */
+export function sendfileProblem ({ io, dataDir }: BrokerConfig): string | undefined {
+  return io === 'portable' ? 'io is portable' : dataDir === 'memory' ? 'the data is in memory' : ffiProblem()
+}
+
+export function openBulkSockets (config: BrokerConfig): BulkSockets | undefined {
+  return sendfileProblem(config) === undefined ? new BulkSockets() : undefined
+}
+
+export function openPageCache (config: BrokerConfig, row: MetricRow, logger: Logger): PageCache | undefined {
+  if (sendfileProblem(config) !== undefined) return undefined
+  row.set(metrics.sendfileThreads, 1)
+  return new PageCache({
+    onSent: bytes => row.add(metrics.sendfileBytes, bytes),
+    onUnavailable: reason => {
+      row.set(metrics.sendfileThreads, 0)
+      logger.info({ reason }, 'sendfile is unavailable, so this thread copies the records that clients fetch')
+    }
+  })
+}

@@ -1,0 +1,60 @@
+/**
+ * Detects a job queue or coordinator that leads on this thread but completes no requests. Elections and starts do not
+ * count, because they make progress or end much sooner.
+ */
+import type { Logger } from '../../base/logging/logger.ts'
+import type { Replica } from '../../replica/replica.ts'
+
+/** Checks run every second. They are counted, not timed, so that a process that was suspended reports nothing. */
+export const stalledChecksMin = 15
+/** A leader that is not serving yet gets one more check per this many log bytes. It may be loading millions of jobs. */
+export const loadBytesPerCheck = 32 << 20
+
+export interface Service {
+  readonly replica: Pick<Replica, 'role'> & {
+    readonly log: Pick<Replica['log'], 'logEndOffset' | 'bytes' | 'rejection'>
+  }
+  readonly topic: string
+  readonly partition: number
+  /** Whether the service accepts requests. */
+  isServing(): boolean
+  /** Returns the exclusive end of the entries that the service has applied. */
+  appliedEnd(): number
+}
+
+export class StallWatch {
+  readonly #logger: Logger
+  /** `checks` counts the consecutive checks that found the service waiting at `appliedEnd`. */
+  readonly #services = new Map<Service, { appliedEnd: number, checks: number, isStalled: boolean }>()
+
+  constructor (logger: Logger) {
+    this.#logger = logger
+  }
+
+  /** @returns a function that ends the watch */
+  add (service: Service): () => void {
+    this.#services.set(service, { appliedEnd: -1, checks: 0, isStalled: false })
+    return () => this.#services.delete(service)
+  }
+
+  /** @returns the number of stalled services */
+  check (): number {
+    let stalled = 0
+    for (const [service, seen] of this.#services) {
+      const { replica: { role, log }, topic, partition } = service
+      const appliedEnd = service.appliedEnd()
+      const isServing = service.isServing()
+      // A log that rejects writes is reported separately, so it does not count as stalled.
+      const waits = role === 'leader' && log.rejection === undefined && (!isServing || appliedEnd < log.logEndOffset)
+      seen.checks = waits && appliedEnd === seen.appliedEnd ? seen.checks + 1 : 0
+      seen.appliedEnd = appliedEnd
+      const isStalled = seen.checks >= stalledChecksMin + (isServing ? 0 : Math.floor(log.bytes / loadBytesPerCheck))
+      if (isStalled && !seen.isStalled) {
+        this.#logger.error({ topic, partition }, 'partition is stalled: it leads, but completes no requests')
+      }
+      seen.isStalled = isStalled
+      if (isStalled) stalled++
+    }
+    return stalled
+  }
+}

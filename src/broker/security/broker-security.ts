@@ -1,0 +1,57 @@
+/** Gives the security APIs, the leader of the job queue and the schedules their view of this broker. */
+import type { TubeRights } from '../../actors/jobs/job-access.ts'
+import type { OwnerRights } from '../../actors/pending/schedules/parts.ts'
+import { Operation, resourceText, ResourceType, tubeResource } from '../../domain/acl.ts'
+import { type Metric, metrics } from '../../base/metrics/metrics.ts'
+import type { Gateway } from '../../net/gateway/gateway.ts'
+import { canDecide, chargeProduced, isDeleted } from '../../net/gateway/owner-rights.ts'
+import type { BrokerSecurity } from '../../net/kafka/request-context.ts'
+import type { SecurityFiles } from '../../security/security-files.ts'
+import { networkId, type ReactorInit } from '../actor-specs.ts'
+
+/** @param total  returns the sum of a metric over all threads */
+export function brokerSecurity (
+  { config, threads, listenerConfigs }: ReactorInit,
+  files: SecurityFiles,
+  total: (metric: Metric) => number
+): BrokerSecurity {
+  return {
+    mode: config.securityMode,
+    networkActors: Array.from({ length: threads }, (_, thread) => networkId(thread)),
+    files,
+    listeners: listenerConfigs,
+    hasSignIn: config.oauthClientId !== '',
+    auditLost: () => total(metrics.auditLost)
+  }
+}
+
+/** @param current  returns the current incarnation of the thread's network actor, whose security is not off */
+export function tubeRights (current: () => Gateway | undefined): TubeRights {
+  const type = ResourceType.Topic
+  return {
+    canDecide: caller => current()?.security!.isCurrent === true || current()?.rights!.restricts(caller) === false,
+    allows: (caller, api, operation, tube) =>
+      current()!.rights!.allows(caller, api, operation, type, tubeResource(tube)),
+    shows: (caller, operation, tube) => current()!.rights!.shows(caller, operation, type, tubeResource(tube)),
+    changed: (caller, api, tube, detail) =>
+      current()?.audit.change(caller, {
+        api,
+        resource: resourceText(type, tubeResource(tube)),
+        detail,
+        isRoutine: true
+      })
+  }
+}
+
+/** The same for the schedules in a partition of `topic`. */
+export function ownerRights (current: () => Gateway | undefined, topic: string): OwnerRights {
+  const [{ Write }, { Topic }] = [Operation, ResourceType]
+  const nameOf = (tube: string): string => tube === '' ? topic : tubeResource(tube)
+  return {
+    canDecide: owner => current() !== undefined && canDecide(owner, current()!),
+    isDeleted: owner => isDeleted(owner, current()!),
+    mayWrite: (owner, tube) => current()!.rights!.shows(owner, Write, Topic, nameOf(tube)),
+    audit: (owner, tube) => current()!.rights!.allows(owner, 'scheduleRun', Write, Topic, nameOf(tube)),
+    charge: (owner, bytes) => current() === undefined ? 0 : chargeProduced(owner, bytes, current()!)
+  }
+}

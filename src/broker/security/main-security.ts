@@ -1,0 +1,101 @@
+/** The main thread's part in TLS. It loads the modules that do the work only if the broker has a `security.dir`. */
+import type { BrokerConfig } from '../../config/config.ts'
+import { listenersOf } from '../../config/listeners.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { type MetricRow, metricRows, metrics } from '../../base/metrics/metrics.ts'
+import type { PeerCalls } from '../../discovery/peer-calls.ts'
+import { nodeScheduler } from '../../runtime/actors/scheduler.ts'
+import { noAudit } from '../../security/audit.ts'
+import { SecurityFiles } from '../../security/security-files.ts'
+import type { ReactorInit } from '../actor-specs.ts'
+import type { WatchParts } from './security-files-watch.ts'
+
+/** The memory for assembling frames while the broker looks for its cluster. */
+const callBytesMax = 1024 * 1024
+
+/** Reads the files in `security.dir`, and keeps them current. @throws Error  a file is missing or invalid */
+export async function watchSecurityFiles (config: BrokerConfig, parts: WatchParts): Promise<SecurityFiles> {
+  if (config.securityDir === '') return new SecurityFiles()
+  const { SecurityFilesWatch } = await import('./security-files-watch.ts')
+  return (await SecurityFilesWatch.start(config, parts)).files
+}
+
+/** Keeps the number of logins that admit nobody in its metric. */
+export async function watchLogins (config: BrokerConfig, files: SecurityFiles, row: MetricRow): Promise<void> {
+  if (config.securityMode === 'off') return
+  const { checkLogins } = await import('../../security/login-checks.ts')
+  const policy = { listeners: listenersOf(config), hasSignIn: config.oauthClientId !== '' }
+  const count = (): void =>
+    row.set(metrics.loginsUnavailable, checkLogins(policy, files.current).filter(({ fault }) => fault !== '').length)
+  files.onChange(count)
+  count()
+}
+
+/**
+ * Keeps the token issuer's keys in `files` current, if tokens are accepted. The start does not wait for the issuer.
+ * @param folderOpened  resolves when this broker holds its data folder
+ */
+export async function watchTokenKeys (
+  config: BrokerConfig,
+  files: SecurityFiles,
+  words: SharedArrayBuffer,
+  folderOpened: Promise<unknown>,
+  parts: WatchParts
+): Promise<void> {
+  if (config.securityMode === 'off' || config.oauthJwksUrl === '') return
+  const { TokenKeysWatch } = await import('./token-keys-watch.ts')
+  const rows = metricRows(words)
+  const unknownKeys = (): number => rows.reduce((sum, row) => sum + row.at(metrics.unknownTokenKeys), 0)
+  const onProblem = (jwksProblem: string | undefined): void => files.update({ jwksProblem })
+  const watch = new TokenKeysWatch(config, { ...parts, files, unknownKeys, onProblem })
+  const firstLoad = watch.loadIfDue()
+  firstLoad.then(async () => await watch.run()).catch(() => {})
+  if (config.dataDir === 'memory') return
+  const { keepTokenKeys } = await import('./saved-token-keys.ts')
+  folderOpened.then(async () => await keepTokenKeys(config, files, firstLoad, parts)).catch(() => {})
+}
+
+/** Keeps trying the console's sign-in, if it is configured. The start does not wait for the provider. */
+export async function watchSignIn (config: BrokerConfig, files: SecurityFiles, parts: WatchParts): Promise<void> {
+  if (config.securityMode === 'off' || config.httpConsole === 'off' || config.oauthClientId === '') return
+  const { SignInWatch } = await import('./sign-in-watch.ts')
+  new SignInWatch(config, files, parts.logger).run(parts.signal).catch(() => {})
+}
+
+/** Sends the threads every change of the files since `init` was made. */
+export function shareSecurityFiles (
+  files: SecurityFiles,
+  init: ReactorInit,
+  runtime: { update(init: ReactorInit): Promise<void> }
+): void {
+  const share = (): void => {
+    runtime.update({ ...init, securityFiles: files.current })
+  }
+  if (files.current !== init.securityFiles) share()
+  files.onChange(share)
+}
+
+/**
+ * Returns the calls with which the broker finds its cluster. They are secured like the links, and are loaded by the
+ * first call, which a standalone broker never makes.
+ */
+export function peerCalls (config: BrokerConfig, files: SecurityFiles, row: MetricRow, logger: Logger): PeerCalls {
+  const open = async (): Promise<PeerCalls> => {
+    const [{ PeerCalls }, { SocketTransport }] = await Promise.all([
+      import('../../net/peers/peer-calls.ts'),
+      import('../../net/peers/socket-transport.ts')
+    ])
+    const transport = new SocketTransport({ assemblyBytesMax: callBytesMax })
+    if (config.securityMode !== 'off') {
+      const { secureLinks } = await import('./open-tls.ts')
+      secureLinks(transport, config, { files, scheduler: nodeScheduler, metrics: row, logger, audit: noAudit })
+    }
+    return new PeerCalls({ transport, scheduler: nodeScheduler, logger })
+  }
+  let calls: Promise<PeerCalls> | undefined
+  return {
+    discover: async (...args) => await (await (calls ??= open())).discover(...args),
+    join: async (...args) => await (await (calls ??= open())).join(...args),
+    listen: async (...args) => await (await (calls ??= open())).listen(...args)
+  }
+}

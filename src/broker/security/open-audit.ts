@@ -1,0 +1,81 @@
+/**
+ * Connects a thread's audit log to `audit.log` in the log folder, or to stderr if there is no such folder. The file is
+ * rotated like the broker's log. This module is loaded only if security is not off.
+ */
+import { join } from 'node:path'
+import { prepareLogFile, watchLogFile } from '../../base/logging/log-file.ts'
+import { LogWriter } from '../../base/logging/log-writer.ts'
+import { MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import type { ThreadContext } from '../../runtime/program.ts'
+import type { Audit } from '../../security/audit.ts'
+import { AuditLog, mergeMs } from '../../security/audit-log.ts'
+import { adminPrincipal } from '../../security/caller.ts'
+import { secretFingerprint } from '../../security/secret-fingerprint.ts'
+import type { ReactorInit } from '../actor-specs.ts'
+import type { ReactorPorts } from '../reactor/reactor-ports.ts'
+
+/** The buffer for changes. One request can delete all 50,000 ACLs, and each of them gets a line. */
+const changeCharsMax = 32 * 2 ** 20
+
+/** The parts of the security files that decide who gets in, apart from the administrator's password. */
+const auditedFiles = [
+  ['tls', 'new certificates or revocation lists'],
+  ['clusterSecrets', 'new cluster secrets']
+] as const
+const noClient = { principal: '', host: '', listener: '' }
+
+export interface OpenedAudit {
+  readonly audit: Audit
+  /** Writes what is buffered, and closes the file. */
+  close(): Promise<void>
+}
+
+/** @throws if the file cannot be created, which is a configuration error */
+export function openAudit (
+  { init, thread }: Pick<ThreadContext<ReactorInit>, 'init' | 'thread'>,
+  { clock, every, securityFiles }: Pick<ReactorPorts, 'clock' | 'every' | 'securityFiles'>
+): OpenedAudit {
+  const { logDir, nodeId } = init.config
+  const file = logDir === '' ? undefined : { ...init.logger.file!, path: join(logDir, 'audit.log') }
+  if (file !== undefined) prepareLogFile(file.path)
+  const onDropped = (count: number): void => audit.lose(count)
+  const changes = new LogWriter(file?.path, { charsMax: changeCharsMax, onDropped })
+  const others = new LogWriter(file?.path, { onDropped })
+  const row = new MetricRow(init.metrics, 1 + thread)
+  const audit: AuditLog = new AuditLog({
+    source: { node: nodeId, thread },
+    wallMs: () => clock.wallMs(),
+    writeChange: line => changes.write(line),
+    writeOther: line => others.write(line),
+    countLost: count => row.add(metrics.auditLost, count)
+  })
+  const reportPassword = (api: string, verifiers: readonly string[] | undefined): void => {
+    if (verifiers === undefined) return
+    const detail = `the password with the fingerprint ${secretFingerprint(Buffer.from(verifiers.join()))}`
+    audit.change(noClient, { api, resource: adminPrincipal, detail })
+  }
+  // The password may have been reset while the broker was down.
+  if (thread === 0) reportPassword('loadSecurityFiles', securityFiles.current.adminVerifiers)
+  // Every thread has a copy of the files, so only the first one reports their changes.
+  const stopFiles = thread !== 0 ? undefined : securityFiles.onChange((current, previous) => {
+    const api = 'reloadSecurityFiles'
+    if (current.adminVerifiers !== previous.adminVerifiers) reportPassword(api, current.adminVerifiers)
+    for (const [part, detail] of auditedFiles) {
+      if (current[part] !== previous[part]) audit.change(noClient, { api, resource: 'Broker', detail })
+    }
+  })
+  const stopPeriods = every(mergeMs, () => audit.endPeriod())
+  const stopWatching = file && watchLogFile(file, thread === 0, async () => {
+    await Promise.all([changes.reopen(), others.reopen()])
+  })
+  return {
+    audit,
+    close: async () => {
+      stopFiles?.()
+      stopPeriods()
+      audit.endPeriod()
+      await stopWatching?.()
+      await Promise.all([changes.close(), others.close()])
+    }
+  }
+}

@@ -1,0 +1,35 @@
+/** Connects the logins of a thread to its gateway and ports. This module is loaded only if security is not off. */
+import type { MetricRow } from '../../base/metrics/metrics.ts'
+import type { Gateway } from '../../net/gateway/gateway.ts'
+import { KafkaLogins } from '../../net/kafka/login/kafka-logins.ts'
+import { strangerLimits } from '../../net/kafka/login/strangers.ts'
+import { Logins } from '../../net/login/logins.ts'
+import type { ThreadContext } from '../../runtime/program.ts'
+import { SharedSlots } from '../../runtime/threads/shared-slots.ts'
+import type { ReactorInit } from '../actor-specs.ts'
+import type { ReactorPorts } from '../reactor/reactor-ports.ts'
+
+export type OpenLogins = (gateway: Gateway, metrics: MetricRow, requestMemoryBytes: number) => KafkaLogins
+
+/** Returns a function for each incarnation of the network actor, which also sets `gateway.logins`. */
+export function loginOpener (
+  { init, thread }: Pick<ThreadContext<ReactorInit>, 'init' | 'thread'>,
+  { clock, sleep, securityFiles }: Pick<ReactorPorts, 'clock' | 'sleep' | 'securityFiles'>
+): OpenLogins {
+  const { config } = init
+  const slots = new SharedSlots(init.loginSlots, thread)
+  return (gateway, metrics, requestMemoryBytes) => {
+    const logins = gateway.logins = new Logins(
+      {
+        isEnforced: config.securityMode === 'on',
+        listeners: init.listenerConfigs,
+        issuer: config.oauthIssuer,
+        audience: config.oauthAudience
+      },
+      { users: gateway.security!, files: securityFiles, audit: gateway.audit, metrics, clock, sleep, slots }
+    )
+    gateway.attach({ sweep: () => {}, end: logins.close })
+    const reauthMs = config.securityReauthMs === -1 ? Infinity : config.securityReauthMs
+    return new KafkaLogins({ logins, gateway, clock, metrics, reauthMs, requestMemoryBytes, limits: strangerLimits })
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * The security services of one reactor thread: the audit log, rights, logins and quotas. A reactor loads this module
+ * only if security is not off, so that other brokers spend no memory on it.
+ */
+import { listenersOf } from '../../config/listeners.ts'
+import { MetricRow, metrics } from '../../base/metrics/metrics.ts'
+import { admit, type Admit } from '../../net/beanstalk/admission.ts'
+import type { Gateway, GatewayOptions } from '../../net/gateway/gateway.ts'
+import { Quotas } from '../../net/gateway/quotas.ts'
+import { Rights } from '../../net/gateway/rights.ts'
+import { SecurityCache } from '../../net/gateway/security-cache.ts'
+import type { KafkaLogins } from '../../net/kafka/login/kafka-logins.ts'
+import { guard } from '../../net/kafka/rights/rules.ts'
+import type { Guard } from '../../net/kafka/routes.ts'
+import type { ThreadContext } from '../../runtime/program.ts'
+import type { Audit } from '../../security/audit.ts'
+import { respelled } from '../../security/subject-spelling.ts'
+import { networkId, type ReactorInit } from '../actor-specs.ts'
+import { openAudit } from './open-audit.ts'
+import { loginOpener } from './open-logins.ts'
+import type { ReactorPorts } from '../reactor/reactor-ports.ts'
+
+export interface ReactorSecurity {
+  readonly audit: Audit
+  readonly openRights: GatewayOptions['openRights']
+  /**
+   * Gives a new incarnation of the network actor its quotas and logins.
+   * @returns the parts that its Kafka server needs
+   */
+  secure(gateway: Gateway, metrics: MetricRow, requestMemoryBytes: number): { guard: Guard, logins: KafkaLogins }
+  /** Returns the function that identifies the beanstalkd clients of a gateway that has been secured. */
+  admitToJobs(gateway: Gateway): Admit
+  /** Writes the rest of the audit log. */
+  close(): Promise<void>
+}
+
+/** @throws if the audit log cannot be created */
+export function openSecurity (context: ThreadContext<ReactorInit>, ports: ReactorPorts): ReactorSecurity {
+  const { securityMode, securitySuperUsers } = context.init.config
+  const superUsers = securitySuperUsers.map(principal => respelled(principal, listenersOf(context.init.config)))
+  const policy = { isEnforced: securityMode === 'on', superUsers }
+  const { audit, close } = openAudit(context, ports)
+  const openLogins = loginOpener(context, ports)
+  const edges = Array.from({ length: context.threads }, (_, thread) => networkId(thread))
+  // The threads' values are summed, so only the first thread reports the state.
+  const row = policy.isEnforced && context.thread === 0 ? new MetricRow(context.init.metrics, 1) : undefined
+  return {
+    audit,
+    openRights: source => {
+      row?.set(metrics.adminOnly, 1)
+      const security = new SecurityCache(source, () => row?.set(metrics.adminOnly, 0))
+      return { security, rights: new Rights(policy, security, audit) }
+    },
+    secure: (gateway, metrics, requestMemoryBytes) => {
+      gateway.quotas = new Quotas({ gateway, security: gateway.security!, edges, clock: ports.clock, metrics })
+      return { guard, logins: openLogins(gateway, metrics, requestMemoryBytes) }
+    },
+    admitToJobs: ({ logins, rights, quotas }) => (connection, listener, port, resume) =>
+      admit(connection, listener, { logins: logins!, rights: rights!, audit, quotas, port }, resume),
+    close
+  }
+}

@@ -1,0 +1,91 @@
+/**
+ * Tries on the main thread whether the console's sign-in can work. The threads get a client secret only when the
+ * provider has accepted it, so a bad file leaves the last good secret in use.
+ */
+import { basename, dirname } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { backOffMs } from '../../base/back-off.ts'
+import type { BrokerConfig } from '../../config/config.ts'
+import type { Logger } from '../../base/logging/logger.ts'
+import { failureOf, IdentityProvider, type ProviderSettings } from '../../net/http/console/identity-provider.ts'
+import { previousInUse, type ProviderAccess, type SecurityFiles } from '../../security/security-files.ts'
+import { readText } from './read-security-files.ts'
+
+const checkMs = 15_000
+const retries = { firstMs: 1000, msMax: 30_000 }
+/** A trial leaves a failed request in the provider's log, so an accepted client is tried only every ten minutes. */
+const checksPerTrial = 40
+
+type Settings = ProviderSettings & Pick<BrokerConfig, 'oauthCaFile' | 'oauthClientSecretFile'>
+
+export class SignInWatch {
+  readonly #settings: Settings
+  readonly #files: SecurityFiles
+  readonly #logger: Pick<Logger, 'info' | 'error'>
+  #checksUntilTrial = 0
+
+  constructor (settings: Settings, files: SecurityFiles, logger: Pick<Logger, 'info' | 'error'>) {
+    this.#settings = settings
+    this.#files = files
+    this.#logger = logger
+  }
+
+  /** Rejects when the signal aborts. */
+  async run (signal: AbortSignal): Promise<never> {
+    for (let failures = 0;;) {
+      failures = await this.check() === undefined ? 0 : failures + 1
+      await sleep(failures === 0 ? checkMs : backOffMs(retries, failures), undefined, { signal, ref: false })
+    }
+  }
+
+  /** Reports and returns the problem, if there is one. */
+  async check (): Promise<string | undefined> {
+    const problem = await this.#try().catch((error: unknown) =>
+      `${failureOf(error).failure}; check the provider, security.oauth.issuer and security.oauth.ca_file`
+    )
+    if (problem !== undefined) this.#checksUntilTrial = 0
+    if (problem === this.#files.current.signInProblem) return problem
+    this.#files.update({ signInProblem: problem })
+    if (problem === undefined) this.#logger.info({}, "the console's sign-in works again")
+    else this.#logger.error({ reason: problem }, "the console's sign-in has a problem")
+    return problem
+  }
+
+  async #try (): Promise<string | undefined> {
+    const { oauthCaFile, oauthClientSecretFile, oauthClientId } = this.#settings
+    const known = this.#files.current.providerAccess
+    const keeping = known === undefined ? '' : previousInUse
+    const texts = await Promise.all([read(oauthCaFile), read(oauthClientSecretFile)]).catch((error: Error) => error)
+    if (texts instanceof Error) return texts.message + keeping
+    const [ca, secret] = texts
+    if (known !== undefined && known.ca === ca && known.secret === secret && this.#checksUntilTrial-- > 0) {
+      await IdentityProvider.discover(this.#settings, known)
+      return undefined
+    }
+    // A provider does not tell in which of the two ways a client was registered to send its secret.
+    for (const usesBasic of known?.usesBasic === true ? [true, false] : [false, true]) {
+      const providerAccess: ProviderAccess = { ca, secret, usesBasic }
+      const provider = await IdentityProvider.discover(this.#settings, providerAccess)
+      const isAccepted = await provider.acceptsClient().catch((error: unknown) => {
+        // A provider that chokes on the trial may still serve real sign-ins, and there is no better secret.
+        if (known === undefined) this.#files.update({ providerAccess })
+        throw error
+      })
+      if (!isAccepted) continue
+      this.#files.update({ providerAccess })
+      this.#checksUntilTrial = checksPerTrial
+      if (await provider.acceptsRedirect()) return undefined
+      return `the provider rejects the redirect URI ${provider.redirectUri}; register it, or correct http.public_url`
+    }
+    const proof = secret === undefined ? 'without a secret' : `with the secret in ${oauthClientSecretFile}`
+    return `the provider rejects the client ${oauthClientId} ${proof}; check security.oauth.client_id and ` +
+      `security.oauth.client_secret_file${known?.secret === secret ? '' : keeping}`
+  }
+}
+
+async function read (path: string): Promise<string | undefined> {
+  if (path === '') return undefined
+  const text = (await readText(dirname(path), basename(path)))?.trim()
+  if (!text) throw new Error(`${path} is missing or empty`)
+  return text
+}

@@ -1,0 +1,191 @@
+/** The valid TLS files of a broker: which change it accepts, what its threads get, and what an operator must know. */
+import { createPrivateKey, type X509Certificate } from 'node:crypto'
+import { checkServerIdentity } from 'node:tls'
+import type { Clock } from '../../base/clock.ts'
+import type { ListenerConfig } from '../../config/listeners.ts'
+import { chainOf } from '../../net/tls/key-files.ts'
+import { subjectOf } from '../../net/tls/subject.ts'
+import { idsOf, isSameIssuer } from '../../net/tls/x509-fields.ts'
+import type { CertificateSummary, TlsFiles, TlsLockouts } from '../../security/security-files.ts'
+import { advertisedAddresses } from '../main/listener-ports.ts'
+import type { Files } from './read-security-files.ts'
+import { flawOf, type Identity, identityNames, lacksIntermediate, parseIdentity } from './tls-identity.ts'
+import { expiringLists, noCurrentAuthority, parseTrust, reviewTrust, summarizeLists, type Trust } from './tls-trust.ts'
+
+interface Served extends Identity {
+  /** The issuers in the previous chain. */
+  readonly earlier: readonly X509Certificate[]
+  /** Those of them that the file lacks, and that `pair` includes so that clients still connect. */
+  readonly borrowed: readonly X509Certificate[]
+  /** A key store that `cert.pem` takes precedence over. */
+  readonly unusedFile: string | undefined
+  isIncomplete?: boolean
+}
+
+export class TlsState {
+  readonly #listeners: readonly ListenerConfig[]
+  readonly #clock: Clock
+  readonly #warn: (text: string) => void
+  readonly #acceptsCertificates: boolean
+  /** By the prefix of their files. The shared one comes first. */
+  readonly #identities = new Map<string, Served>()
+  /** Undefined until the files have been read once; the identities are read before it. */
+  #trust: Trust | undefined
+
+  /** @param listeners  those that serve TLS */
+  constructor (listeners: readonly ListenerConfig[], clock: Clock, warn: (text: string) => void) {
+    this.#listeners = listeners
+    this.#clock = clock
+    this.#warn = warn
+    this.#acceptsCertificates = listeners.some(({ certificate }) => certificate)
+  }
+
+  /** @throws Error  the files are invalid; nothing was changed */
+  setIdentity (prefix: string, files: Files): void {
+    if (prefix !== '' && files.size === 0) {
+      this.#identities.delete(prefix)
+      return
+    }
+    const identity = parseIdentity(files, prefix)
+    const previous = this.#identities.get(prefix)?.chain
+    // At the start a useless certificate is accepted, because the broker can still replicate without one.
+    const flaw = this.#trust && flawOf(identity, this.#clock.wallMs())
+    if (flaw !== undefined) throw new Error(flaw)
+    const served = this.#succeed(prefix, identity)
+    if (previous !== undefined && !isSameIssuer(idsOf(previous[0]!).issuer, idsOf(identity.chain[0]!).issuer)) {
+      this.#warn(`the new ${identity.file} has another issuer; clients that trust only the previous one will reject it`)
+    }
+    const [, , store] = identityNames(prefix)
+    const unusedFile = files.has(store) && identity.file !== store ? store : undefined
+    this.#identities.set(prefix, { ...served, unusedFile })
+  }
+
+  /**
+   * Completes a new chain from the one that it replaces.
+   * @throws Error  clients that accept the previous certificate would reject this one
+   */
+  #succeed (prefix: string, identity: Identity): Omit<Served, 'unusedFile'> {
+    if (this.#trust === undefined) return { ...identity, earlier: [], borrowed: [] }
+    const { file, chain, pair: { key } } = identity
+    const nowMs = this.#clock.wallMs()
+    const previous = this.#identities.get(prefix) ?? this.#identities.get('')!
+    const earlier = [...previous.chain.slice(1), ...previous.borrowed].filter(ca => ca.validToDate.getTime() > nowMs)
+    const isIncomplete = lacksIntermediate(identity, this.#trust.authorities, earlier)
+    const whole = isIncomplete ? chainOf(createPrivateKey(key), [...chain, ...earlier]) : chain
+    if (flawOf(previous, nowMs) === undefined) {
+      const listeners = this.#listeners
+        .filter(({ name }) => prefix === '' ? !this.#identities.has(`${name}.`) : prefix === `${name}.`)
+      const lost = advertisedHosts(listeners).find(host => covers(previous, host) && !covers(identity, host))
+      if (lost !== undefined) throw new Error(uncoveredText(file, lost))
+      if (isIncomplete && whole.length === 1 && earlier.length > 0) throw new Error(incompleteText(identity))
+    }
+    return {
+      file,
+      chain,
+      pair: { cert: whole.join(''), key },
+      earlier,
+      borrowed: whole.filter(ca => !chain.includes(ca))
+    }
+  }
+
+  /** @throws Error  the files are invalid; nothing was changed */
+  async setTrust (files: Files): Promise<void> {
+    const trust = await parseTrust(files, this.#acceptsCertificates, this.#trust)
+    const nowMs = this.#clock.wallMs()
+    const hasCurrent = ({ authorities }: Trust): boolean => authorities.some(ca => ca.validToDate.getTime() > nowMs)
+    if (this.#acceptsCertificates && this.#trust !== undefined && hasCurrent(this.#trust) && !hasCurrent(trust)) {
+      throw new Error('every CA in ca.pem has expired; check their dates and the clock')
+    }
+    this.#trust = trust
+    for (const identity of this.#identities.values()) delete identity.isIncomplete
+  }
+
+  get contents (): TlsFiles | undefined {
+    if (this.#trust === undefined) return undefined
+    const { authorities, lists } = this.#trust
+    const own = [...this.#identities].slice(1)
+    return {
+      ...this.#identities.get('')!.pair,
+      listeners: own.map(([prefix, { pair }]) => ({ name: prefix.slice(0, -1), ...pair })),
+      ca: authorities.map(String),
+      crl: lists.map(({ issuer, serials }) => ({ issuer, serials })),
+      revocations: summarizeLists(this.#trust),
+      certificates: [
+        ...this.#identities.values().flatMap(({ file, chain, borrowed }) => summarize(file, [...chain, ...borrowed])),
+        ...summarize('ca.pem', authorities),
+        ...expiringLists(this.#trust, this.#clock.wallMs())
+          .map(({ file, issuer, expiresAtMs }) => ({
+            file,
+            subject: `list of ${issuer.name}`,
+            serial: '',
+            expiresAtMs
+          }))
+      ]
+    }
+  }
+
+  /** Returns what needs repair and what deserves a look, each as a cause and a remedy. */
+  review (): { faults: string[], warnings: string[], incompleteChains: number, lockouts: TlsLockouts } {
+    const nowMs = this.#clock.wallMs()
+    const { faults = [], warnings = [] } = this.#acceptsCertificates ? reviewTrust(this.#trust!, nowMs) : {}
+    const served = Map.groupBy(
+      this.#listeners,
+      ({ name }) => this.#identities.get(`${name}.`) ?? this.#identities.get('')!
+    )
+    const closed: Array<TlsLockouts['listeners'][number]> = []
+    for (const [identity, listeners] of served) {
+      const flaw = flawOf(identity, nowMs)
+      if (flaw !== undefined) {
+        faults.push(flaw)
+        closed.push(...listeners.map(({ name }) => ({ listener: name, fault: flaw })))
+      }
+      identity.isIncomplete ??= lacksIntermediate(identity, this.#trust!.authorities, identity.earlier)
+      warnings.push(...doubtsAbout(identity, listeners))
+    }
+    const lockouts = { listeners: closed, certificates: faults.find(fault => fault === noCurrentAuthority) }
+    return {
+      faults,
+      warnings,
+      lockouts,
+      incompleteChains: [...served.keys()].filter(({ isIncomplete }) => isIncomplete).length
+    }
+  }
+}
+
+/** These are no faults, because the broker cannot know which names and authorities its clients accept. */
+function* doubtsAbout (identity: Served, listeners: readonly ListenerConfig[]): Generator<string> {
+  const { file, borrowed, isIncomplete, unusedFile } = identity
+  for (const host of advertisedHosts(listeners)) if (!covers(identity, host)) yield uncoveredText(file, host)
+  if (isIncomplete === true) {
+    yield incompleteText(identity) +
+      (borrowed.length === 0 ? '' : '. Until it restarts, the broker sends the one from its previous chain')
+  }
+  if (unusedFile !== undefined) yield `${unusedFile} is not used, because ${file} exists; remove one of them`
+}
+
+function advertisedHosts (listeners: readonly ListenerConfig[]): string[] {
+  const hosts = listeners.filter(({ protocol }) => protocol === 'kafka')
+    .map(config => advertisedAddresses({ config, port: 0, threadPorts: [], isOptional: false }).host)
+  return [...new Set(hosts)]
+}
+
+const covers = ({ chain }: Identity, host: string): boolean =>
+  checkServerIdentity(host, chain[0]!.toLegacyObject()) === undefined
+
+function uncoveredText (file: string, host: string): string {
+  const renewal = file === 'cert.pem' ? ` from your CA or with "ringmq security renew DIR ${host}"` : ''
+  return `${file} does not cover the advertised address ${host}, so clients will reject it; ` +
+    `get a certificate for it${renewal}, or advertise a host that it covers`
+}
+
+const incompleteText = ({ file, chain }: Identity): string =>
+  `the chain in ${file} lacks its issuer "${idsOf(chain.at(-1)!).issuer.name}"; if that is an intermediate, ` +
+  `clients that trust only the root need it. Add the issuer's certificate to ${file}`
+
+const summarize = (file: string, certificates: readonly X509Certificate[]): CertificateSummary[] =>
+  certificates.map(certificate => ({
+    file,
+    subject: subjectOf(certificate),
+    serial: certificate.serialNumber,
+    expiresAtMs: certificate.validToDate.getTime()
+  }))

@@ -1,0 +1,207 @@
+/** Reads configuration files in YAML, which includes JSON. No other module uses the yaml package. */
+import { createRequire } from 'node:module'
+import type { Document, LineCounter, YAMLError } from 'yaml'
+import { suggestion } from '../base/text/nearest.ts'
+import { ConfigError, type Given, type Setting, shownValue } from './setting.ts'
+
+/** The package is loaded with the first file, so a broker that is configured by flags does not pay for it. */
+const yaml = (): typeof import('yaml') => createRequire(import.meta.url)('yaml')
+
+export interface ConfigFile {
+  readonly text: string
+  /** The name of the file in error messages. */
+  readonly name: string
+}
+
+interface ParsedFile {
+  readonly name: string
+  readonly tree: object
+  readonly document: Document
+  readonly lines: LineCounter
+}
+
+interface Entry {
+  readonly key: string
+  readonly value: unknown
+  /** The value's source text, before YAML converted it to a number or another type; undefined for a list. */
+  readonly written: string | undefined
+  /** The location, as `FILE:LINE`. */
+  readonly place: string
+}
+
+/** The maximum number of syntax errors that are reported, because one mistake can cause many. */
+const errorsMax = 10
+/**
+ * Limits the nesting depth, because a section can contain itself through an alias. No known key has this many parts.
+ */
+const partsMax = 5
+
+/**
+ * Returns the values of a file by setting name. Appends a line to `problems` for each key that is unknown or has two
+ * different values. Appends a line to `warnings` for each key without a value; that setting keeps its default.
+ *
+ * @throws ConfigError  the text is not valid YAML
+ */
+export function readConfigFile (
+  file: ConfigFile,
+  settings: Record<string, Setting>,
+  problems: string[],
+  warnings: string[] = []
+): Map<string, Given> {
+  const nameByKey = new Map(
+    Object.entries(settings).flatMap(([name, { key, alias }]) =>
+      [[key, name], ...alias === undefined ? [] : [[alias, name]]] as Array<[string, string]>
+    )
+  )
+  const given = new Map<string, Given>()
+  const parsed = parseFile(file)
+  for (const { key, value, written, place } of entriesOf(
+    parsed,
+    parsed.tree,
+    parsed.document.contents,
+    [],
+    new Set(nameByKey.keys())
+  )) {
+    const name = nameByKey.get(key)
+    if (name === undefined) {
+      problems.push(`${key}: unknown key in ${place}${suggestion(key, nameByKey.keys())}`)
+    } else if (value === null) {
+      warnings.push(`${key} (from ${place}) has no value, so its default is used`)
+    } else {
+      const fileValue = settings[name]!.isText === true && typeof value !== 'object' ? written : value
+      const before = given.get(name)
+      if (before !== undefined && String(before.value) !== String(fileValue)) {
+        const [now, earlier] = [fileValue, before.value].map(one => JSON.stringify(shownValue(settings[name]!, one)))
+        problems.push(`${key}: ${now} (from ${place}) contradicts ${earlier} (from ${before.from}); keep one of them`)
+      }
+      given.set(name, { value: fileValue, from: place })
+    }
+  }
+  return given
+}
+
+/** Whether the file's keys show that it configures a client rather than a broker. */
+export function isClientFile (file: ConfigFile): boolean {
+  const { tree } = parseFile(file)
+  return ['broker_addrs', 'command', 'log_file', 'timeout'].some(key => key in tree)
+}
+
+/** Returns the value of a flag or variable that is written in YAML or JSON, or the text itself if it is malformed. */
+export function parseText (text: string): unknown {
+  try {
+    return yaml().parse(text, { logLevel: 'error' })
+  } catch {
+    return text
+  }
+}
+
+export const topLevelKeys = (file: ConfigFile): string[] => Object.keys(parseFile(file).tree)
+
+/** Returns the file's text with a key set to `value`, or without the key if `value` is undefined. Comments are kept. */
+export function withTopLevelKey (file: ConfigFile, key: string, value: object | undefined): string {
+  const { document } = parseFile(file)
+  if (value === undefined) document.delete(key)
+  else document.set(key, document.createNode(value, { flow: false }))
+  // A map without keys is written as `{}`, and would keep that style when keys are added later.
+  if (yaml().isMap(document.contents)) document.contents.flow = false
+  return document.toString({ lineWidth: 0 })
+}
+
+function parseFile (file: ConfigFile): ParsedFile {
+  const { name } = file
+  const { LineCounter, parseDocument } = yaml()
+  const lines = new LineCounter()
+  const text = withComments(file.text)
+  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, logLevel: 'error' })
+  const unreadable = (place: string, reason: string): string =>
+    [
+      `${place}: not readable as YAML or JSON: ${reason}`,
+      ...causes.filter(([pattern]) => pattern.test(text)).map(([, words]) => words)
+    ].join('; ')
+  if (document.errors.length > 0) {
+    throw new ConfigError(
+      document.errors.slice(0, errorsMax).map(error =>
+        unreadable(`${name}:${lines.linePos(error.pos[0]).line}`, reasonOf(error))
+      )
+    )
+  }
+  let tree: unknown
+  try {
+    tree = document.toJS()
+  } catch (error) {
+    throw new ConfigError([unreadable(name, (error as Error).message)])
+  }
+  if (tree === null || tree === undefined) tree = {}
+  if (typeof tree !== 'object' || Array.isArray(tree)) {
+    throw new ConfigError([`${name}: must hold keys and values, such as "bind_port: 9092"`])
+  }
+  return { name, tree: tree!, document, lines }
+}
+
+/**
+ * Replaces Markdown code fences, and `//` comment lines in JSON, by YAML comments. The lines are not removed, so that
+ * line numbers in errors stay correct.
+ */
+function withComments (text: string): string {
+  const unfenced = text.replaceAll(/^```.*$/gm, '#')
+  const json = unfenced.replaceAll(/^[ \t]*\/\/.*$/gm, '#')
+  return isJson(json) ? json : unfenced
+}
+
+const isJson = (text: string): boolean => /^(?:\s|#.*\n)*\{/.test(text)
+
+/** Common causes of syntax errors that are invisible in an editor. */
+const causes: ReadonlyArray<[pattern: { test: (text: string) => boolean }, words: string]> = [
+  [/[\u00a0\u2007\u202f]/, 'the file holds non-breaking spaces, which look like spaces but are not'],
+  [{ test: text => !isJson(text) && /^ *\t[ \t]*[^\s#]/m.test(text) }, 'a line is indented with a tab: use spaces']
+]
+
+/** Returns the parser's message, or a clearer one for errors whose usual cause is known. */
+function reasonOf ({ code, message }: YAMLError): string {
+  switch (code) {
+    case 'BAD_DQ_ESCAPE':
+      return `${message}: in double quotes \\ starts an escape; write a Windows path in single quotes, or with /`
+    case 'DUPLICATE_KEY':
+      return 'the key appears twice'
+    case 'MULTIPLE_DOCS':
+      return 'a second document begins; keep one'
+    default:
+      return message
+  }
+}
+
+/**
+ * Yields the entries of a tree with dotted keys: `{raft: {rtt_millisecond: 50}}` and `{'raft.rtt_millisecond': 50}`
+ * both give `raft.rtt_millisecond`. The descent stops at a known key, and an empty section is skipped.
+ *
+ * @param node  the YAML node that `tree` was made from, which has the source positions
+ */
+function* entriesOf (
+  file: ParsedFile,
+  tree: object,
+  node: unknown,
+  parts: readonly string[],
+  known: ReadonlySet<string>
+): Generator<Entry> {
+  const { isAlias, isMap, isScalar } = yaml()
+  const resolved = (node: unknown): unknown => isAlias(node) ? node.resolve(file.document) : node
+  const map = resolved(node)
+  for (const [part, value] of Object.entries(tree)) {
+    const path = [...parts, part]
+    const key = path.join('.')
+    const pair = isMap(map) ? map.items.find(({ key }) => String(isScalar(key) ? key.value : key) === part) : undefined
+    const isSection = typeof value === 'object' && !Array.isArray(value) && !known.has(key)
+    if (isSection && value !== null && Object.keys(value).length > 0 && path.length < partsMax) {
+      yield* entriesOf(file, value, pair?.value, path, known)
+    } else if (!isSection || ![...known].some(other => other.startsWith(`${key}.`))) {
+      const scalar = resolved(pair?.value)
+      const start = isScalar(pair?.key) ? pair.key.range?.[0] : undefined
+      yield {
+        key,
+        value,
+        written: isScalar(scalar) ? scalar.source : undefined,
+        place: start === undefined ? file.name : `${file.name}:${file.lines.linePos(start).line}`
+      }
+    }
+  }
+}

@@ -1,0 +1,640 @@
+/**
+ * The list of all broker settings, each with its key in a file, flag, environment variable, default, allowed values and
+ * description. Precedence: flag, environment, file, default.
+ */
+import { type ConfigFile, readConfigFile } from './config-file.ts'
+import { coordinatorProblems, coordinatorSettings } from './coordinator-settings.ts'
+import { listenersOf } from './listeners.ts'
+import { monitorProblems, monitorSettings } from './monitor-settings.ts'
+import { missingSecuritySettings, securitySettings } from './security-settings.ts'
+import { suggestion } from '../base/text/nearest.ts'
+import {
+  address,
+  advertisedAddress,
+  advertisedHost,
+  bindHost,
+  boolean,
+  checkValues,
+  ConfigError,
+  suspiciousValues,
+  duration,
+  endpoints,
+  type Given,
+  integer,
+  listOf,
+  maxInt32,
+  nodeName,
+  oneOf,
+  orUnlimited,
+  path,
+  type Setting,
+  setting,
+  size,
+  text,
+  type Unused,
+  type Values,
+  withoutEffect,
+  webHost
+} from './setting.ts'
+
+export { ConfigError }
+
+/** A request is passed to another thread in one message, which is limited to 128 MiB including its envelope. */
+const requestBytesMax = 127 * 1024 * 1024
+
+const never = (instead: string): { unused: Unused } => ({ unused: { until: 'never', instead } })
+
+export const settings = {
+  nodeId: setting('node_id', 'broker-1', nodeName, 'Name of this broker, unique in its cluster'),
+  bindAddr: setting('bind_addr', '127.0.0.1', bindHost, 'Address on which the broker listens for clients'),
+  bindPort: setting('bind_port', 9092, integer(0, 65535), 'Port for Kafka clients and HTTP; 0 chooses a free one'),
+  advertisedAddr: setting(
+    'advertised_addr',
+    '',
+    advertisedHost,
+    'Address that clients connect to, if it differs; empty: `bind_addr`, or the host name if that is a wildcard'
+  ),
+  advertisedPort: setting(
+    'advertised_port',
+    0,
+    integer(0, 65535),
+    'Port that clients connect to, if it differs; 0: the port that was bound'
+  ),
+  threadAddresses: setting(
+    'thread_addresses',
+    false,
+    boolean,
+    'Give each thread its own address, so that clients connect to the thread that runs a partition'
+  ),
+  threadPort: setting(
+    'thread_port',
+    0,
+    integer(0, 65535),
+    'Port of the first thread with `thread_addresses`; the others follow it. 0: the ports after `bind_port`'
+  ),
+  jobsPort: setting(
+    'jobs_port',
+    11300,
+    integer(0, 65535),
+    'Port for beanstalkd clients; 0: none. The broker starts without the default port if that is in use, ' +
+      'under `security.mode: on`, or if `listeners` has one for jobs'
+  ),
+  jobsMaxBytes: setting('jobs_max_bytes', 65535, size(1, 16 * 1024 * 1024), 'Maximum size of a job'),
+  dataDir: setting(
+    'data_dir',
+    './data',
+    path('a folder, or "memory"', 1),
+    'Folder for all data; `memory` keeps all data in memory until the process ends'
+  ),
+  logDir: setting('log_dir', '', path('a folder, or empty'), 'Folder for `ringmq.log`; empty: log lines go to stderr'),
+  threads: setting('threads', 0, integer(0, 256), 'Reactor threads; 0: one per core, as far as they fit into memory'),
+  io: setting(
+    'io',
+    'auto',
+    oneOf('auto', 'portable'),
+    '`auto` uses the faster I/O paths that the system offers; `portable`, the default of `startBroker`, uses none'
+  ),
+  maxConnections: setting(
+    'max_connections',
+    20000,
+    integer(1, 1_000_000),
+    'Maximum number of open connections; connections beyond it can make only HTTP requests'
+  ),
+  maxRequestBytes: setting(
+    'max_request_bytes',
+    '100MiB',
+    size(1024, requestBytesMax),
+    'Maximum size of a request; the broker closes a connection that sends a larger one'
+  ),
+  messageMaxBytes: setting('message_max_bytes', 1048588, size(1, maxInt32), 'Maximum size of a record batch'),
+  autoCreateTopics: setting('auto_create_topics', true, boolean, 'Create a topic when a client first requests it'),
+  numPartitions: setting(
+    'num_partitions',
+    1,
+    integer(1, 10_000),
+    'Default number of partitions of a new topic'
+  ),
+  ...coordinatorSettings,
+
+  logFlush: setting(
+    'log.flush',
+    'always',
+    oneOf('always', 'interval', 'os'),
+    'When a write is synced to disk: `always` before it is acknowledged, ' +
+      '`interval` within `log.flush_interval_ms`, `os` when the operating system writes it, or after 30 s'
+  ),
+  logFlushIntervalMs: setting(
+    'log.flush_interval_ms',
+    '1s',
+    duration(1),
+    'Longest time between syncs with `log.flush: interval`'
+  ),
+  logInternalFlush: setting(
+    'log.internal_flush',
+    'always',
+    oneOf('always', 'interval', 'os'),
+    'Like `log.flush`, for the internal topics that store consumer groups, their offsets and transactions'
+  ),
+  logSegmentBytes: setting(
+    'log.segment_bytes',
+    '1GiB',
+    size(1024, maxInt32),
+    'Size at which a segment file is closed and a new one started'
+  ),
+  logIndexIntervalBytes: setting(
+    'log.index_interval_bytes',
+    '4KiB',
+    size(64, maxInt32),
+    'Bytes of log per entry of the offset and time indexes'
+  ),
+  logCleanerMemoryBytes: setting(
+    'log.cleaner_memory',
+    '128MiB',
+    size(32 * 2 ** 20, maxInt32),
+    'Memory for the keys of one compaction round; a broker runs at most two at a time. ' +
+      'The default is lower with less than 1 GiB of memory'
+  ),
+  logCleanerThrottleBytes: setting(
+    'log.cleaner_throttle',
+    '256MiB',
+    orUnlimited(size(2 ** 16, 2 ** 50)),
+    'Bytes per second that one compaction round may read and write'
+  ),
+  logCheckRecords: setting(
+    'log.check_records',
+    true,
+    boolean,
+    'Reject batches with malformed records; only a sample of the compressed batches is checked'
+  ),
+  logRetentionMs: setting(
+    'log.retention_ms',
+    '7d',
+    orUnlimited(duration(1)),
+    'A segment is deleted when its newest record is older than this'
+  ),
+  logRetentionBytes: setting(
+    'log.retention_bytes',
+    -1,
+    orUnlimited(size(0, Number.MAX_SAFE_INTEGER)),
+    'Size of a partition above which its oldest segments are deleted'
+  ),
+
+  performanceWriteCacheBytes: setting(
+    'performance.write_cache_size',
+    '16MiB',
+    size(2 ** 20, 2 ** 40),
+    'Total memory for write buffers and for the cache of the newest records. ' +
+      'The default rises to 4 MiB per thread, within a sixteenth of the memory'
+  ),
+  performanceReadCacheBytes: setting(
+    'performance.read_cache_size',
+    '64MiB',
+    size(2 ** 20, 2 ** 40),
+    'Total memory for data that is read from disk for clients. ' +
+      'The default rises to 16 MiB per thread, within an eighth of the memory'
+  ),
+  connectionIdleTimeoutMs: setting(
+    'performance.connection_idle_timeout',
+    '10m',
+    duration(1000),
+    'Time after which an idle connection is closed. ' +
+      'Keep it above the 9 minutes after which clients close idle connections themselves'
+  ),
+  performanceMaxBatchSize: setting(
+    'performance.max_batch_size',
+    500,
+    integer(1, 1_000_000),
+    'Maximum entries per replication message',
+    never('`performance.max_batch_bytes` alone limits these messages')
+  ),
+  performanceMaxBatchBytes: setting(
+    'performance.max_batch_bytes',
+    '1MiB',
+    size(1024, maxInt32),
+    'Maximum bytes per replication message; only a single batch makes one larger than this or than 31 MiB'
+  ),
+  performanceBatchTimeoutMs: setting(
+    'performance.batch_timeout',
+    '10ms',
+    duration(0),
+    'Longest wait for more entries before a replication message is sent',
+    never('the leader sends at once, and batches the entries that arrive meanwhile into the next message')
+  ),
+  performanceConnectionPoolSize: setting(
+    'performance.connection_pool_size',
+    100,
+    integer(1, 100_000),
+    'Connections to other brokers',
+    never('each thread has one connection to every other broker')
+  ),
+
+  loggingLevel: setting(
+    'logging.level',
+    'info',
+    oneOf('trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'),
+    'Lowest level of the log lines that are written'
+  ),
+  loggingFormat: setting(
+    'logging.format',
+    'auto',
+    oneOf('auto', 'json', 'text'),
+    'Format of log lines; `auto`: text on a terminal, JSON elsewhere'
+  ),
+  loggingFile: setting('logging.file', '', path('a file, or empty'), 'Log file, instead of `ringmq.log` in `log_dir`'),
+  loggingMaxBytes: setting('logging.max_size', 100, size(4096, 2 ** 40, 'MB'), 'Size at which the log file is rotated'),
+  loggingMaxBackups: setting(
+    'logging.max_backups',
+    10,
+    integer(0, 10_000),
+    'Number of rotated log files that are kept'
+  ),
+  loggingMaxAgeMs: setting(
+    'logging.max_age',
+    30,
+    duration(0, 'd'),
+    'Age at which a rotated log file is deleted; 0: never'
+  ),
+  loggingCompress: setting('logging.compress', true, boolean, 'Compress rotated log files (gzip)'),
+  metricsTopics: setting(
+    'metrics.topics',
+    1000,
+    integer(0, 10_000),
+    'Maximum number of topics with per-topic metrics; the totals include all topics'
+  ),
+  metricsTubes: setting(
+    'metrics.tubes',
+    1000,
+    integer(0, 10_000),
+    'Maximum number of tubes with per-tube metrics; 0: none'
+  ),
+  metricsGroupPartitions: setting(
+    'metrics.group_partitions',
+    10_000,
+    integer(0, 50_000),
+    'Maximum number of committed offsets with consumer lag metrics; further groups are left out. 0: none'
+  ),
+
+  httpConsole: setting(
+    'http.console',
+    'auto',
+    oneOf('auto', 'on', 'off'),
+    'Where `/ui` and `/api/v1` are served; `auto`: on listeners with a login or on loopback. `startBroker` has `off`'
+  ),
+  httpHosts: setting(
+    'http.hosts',
+    '',
+    listOf(webHost),
+    'Further names, as `HOST` or `HOST:PORT`, under which browsers reach the console, such as that of a proxy'
+  ),
+
+  raftAddr: setting(
+    'raft_addr',
+    '',
+    address,
+    'Address on which the broker listens for other brokers; required in a cluster'
+  ),
+  advertisedRaftAddr: setting(
+    'advertised_raft_addr',
+    '',
+    advertisedAddress,
+    'Address that other brokers connect to, if it differs; empty: `raft_addr`, with the host name if that is a wildcard'
+  ),
+  rack: setting(
+    'rack',
+    '',
+    text('a name, or empty'),
+    'Rack of the broker; the replicas of a partition are spread over racks'
+  ),
+  clusterName: setting(
+    'cluster_name',
+    'default',
+    nodeName,
+    'Name of the cluster in etcd; clusters that share an etcd need different names'
+  ),
+  enableFollowerRead: setting('enable_follower_read', false, boolean, 'Let followers serve fetch requests'),
+  raftRttMs: setting('raft.rtt_millisecond', 50, duration(1), 'Length of a tick of the Raft clock'),
+  raftHeartbeatRtt: setting('raft.heartbeat_rtt', 2, integer(1, 1000), 'Ticks between heartbeats'),
+  raftElectionRtt: setting(
+    'raft.election_rtt',
+    10,
+    integer(2, 10_000),
+    'Ticks without a leader before an election; more than `raft.heartbeat_rtt`'
+  ),
+  defaultReplicationFactor: setting(
+    'default_replication_factor',
+    1,
+    integer(1, 7),
+    'Default replication factor of a new topic'
+  ),
+  controllerVoters: setting(
+    'controller_voters',
+    3,
+    integer(1, 5),
+    'Number of brokers that vote in the metadata group; the others are learners'
+  ),
+  brokerSessionMs: setting(
+    'broker_session_timeout',
+    '6s',
+    duration(500),
+    'Time without a heartbeat after which a broker is considered down: it leads no partitions and gets no ' +
+      'new ones. The default rises to the election timeout if that is longer'
+  ),
+  replicaLagMsMax: setting(
+    'replica_lag_max',
+    '30s',
+    duration(100),
+    'Time after which a follower that has not caught up with its leader leaves the in-sync replicas'
+  ),
+  replicationThrottleBytes: setting(
+    'replication_throttle',
+    -1,
+    orUnlimited(size(2 ** 16, 2 ** 50)),
+    'Total bytes per second that this broker may read from disk for out-of-sync followers'
+  ),
+  raftCheckQuorum: setting('raft.check_quorum', true, boolean, 'A leader that cannot reach a majority steps down'),
+  raftSnapshotEntries: setting(
+    'raft.snapshot_entries',
+    10000,
+    integer(0, maxInt32),
+    'Metadata changes between two snapshots, if that is less than `raft.controller_snapshot_freq`; 0: not used'
+  ),
+  raftCompactionOverhead: setting(
+    'raft.compaction_overhead',
+    5000,
+    integer(0, maxInt32),
+    'Metadata changes that the log retains before the older of its two snapshots, for lagging brokers'
+  ),
+  raftMaxInMemLogBytes: setting(
+    'raft.max_in_mem_log_size',
+    '64MiB',
+    size(1024, 2 ** 40),
+    'Memory for entries that followers still need',
+    never('`performance.write_cache_size` is the memory for the newest entries, and older ones are read from the disk')
+  ),
+  raftControllerGroupId: setting(
+    'raft.controller_group_id',
+    1,
+    integer(1, maxInt32),
+    'Number of the metadata group',
+    never('there is one such group, and it needs no number')
+  ),
+  raftControllerSnapshotFreq: setting(
+    'raft.controller_snapshot_freq',
+    1000,
+    integer(1, maxInt32),
+    'Metadata changes between two snapshots'
+  ),
+  discoveryType: setting(
+    'discovery.type',
+    'memory',
+    oneOf('memory', 'etcd'),
+    'How brokers find each other: `memory` through a static list of addresses, `etcd` through etcd'
+  ),
+  discoveryEndpoints: setting(
+    'discovery.endpoints',
+    '',
+    endpoints,
+    'With `memory`, the `raft_addr` of every broker that creates the cluster; with `etcd`, the addresses of etcd'
+  ),
+  discoveryTimeoutMs: setting(
+    'discovery.timeout',
+    '5s',
+    duration(1),
+    'Timeout of requests to etcd, and to other brokers while joining a cluster'
+  ),
+  ...securitySettings,
+  ...monitorSettings,
+
+  compressionEnabled: setting(
+    'compression_enabled',
+    false,
+    boolean,
+    'Set `compression.type` on new topics that do not specify it, so that the broker compresses uncompressed batches'
+  ),
+  compressionType: setting(
+    'compression_type',
+    'snappy',
+    oneOf('gzip', 'zlib', 'snappy', 'lz4', 'zstd'),
+    'Codec of new topics with `compression_enabled`; `zlib` means `gzip`. ' +
+      'Files may also use `performance.compression_type`',
+    { alias: 'performance.compression_type' }
+  ),
+  compressionThresholdBytes: setting(
+    'compression_threshold',
+    1024,
+    size(0, maxInt32),
+    'Size of the smallest batch that the broker compresses. Files may also use `performance.compression_threshold`',
+    { alias: 'performance.compression_threshold' }
+  ),
+  deduplicationEnabled: setting(
+    'deduplication_enabled',
+    false,
+    boolean,
+    'Set `ringmq.dedup=content` on new topics that do not specify it, ' +
+      'so that messages with the same key and value are stored once'
+  ),
+  deduplicationTtlMs: setting(
+    'deduplication_ttl',
+    24,
+    duration(1, 'h'),
+    'How long messages are remembered for deduplication, unless the topic sets `ringmq.dedup.ttl.ms`'
+  ),
+  deduplicationMaxSize: setting(
+    'deduplication_max_size',
+    100000,
+    integer(1, maxInt32),
+    'Messages that a partition remembers for deduplication, unless the topic sets `ringmq.dedup.max`; at most 500,000'
+  )
+} as const satisfies Record<string, Setting>
+
+export type SettingName = keyof typeof settings
+/** The validated settings by name. Durations are in milliseconds, sizes in bytes, and -1 means no limit. @internal */
+export type BrokerConfig = Values<typeof settings>
+
+export const settingNames = Object.keys(settings) as readonly SettingName[]
+export const settingFlag = (name: SettingName): string =>
+  '--' + (settings[name].short ?? settings[name].key).replaceAll(/[._]/g, '-')
+const variableOf = (key: string): string => 'RINGMQ_' + key.replaceAll('.', '_').toUpperCase()
+export const settingVariable = (name: SettingName): string => variableOf(settings[name].key)
+/** The environment variable that lists the bootstrap brokers of client commands. */
+export const brokerVariable = 'RINGMQ_BROKER'
+const nameByVariable = new Map(settingNames.flatMap(name => {
+  const { key, short = key } = settings[name]
+  return [[variableOf(key), name], [variableOf(short), name]]
+}))
+
+export interface ConfigSources {
+  /** Values of flags by setting name. */
+  readonly flags?: Partial<Record<SettingName, unknown>>
+  readonly environment?: Readonly<Record<string, string | undefined>>
+  readonly file?: ConfigFile | undefined
+}
+
+export interface LoadedConfig {
+  readonly config: BrokerConfig
+  /** The source of each setting that was given explicitly. */
+  readonly given: ReadonlyMap<SettingName, string>
+  /** Warnings about values that are allowed but probably not intended. */
+  readonly warnings: readonly string[]
+}
+
+/**
+ * Merges and validates the settings of all sources.
+ * @throws ConfigError  names each invalid key, its value and the allowed values
+ */
+export function loadConfig (sources: ConfigSources): LoadedConfig {
+  const problems: string[] = []
+  const warnings: string[] = []
+  const given = sources.file === undefined
+    ? new Map<string, Given>()
+    : readConfigFile(sources.file, settings, problems, warnings)
+  readEnvironment(sources.environment ?? {}, given)
+  for (const [name, value] of Object.entries(sources.flags ?? {})) {
+    if (value !== undefined) {
+      given.set(name, { value, from: settingFlag(name as SettingName), typed: settingFlag(name as SettingName) })
+    }
+  }
+  const config = check(given, problems)
+  const places = new Map([...given].map(([name, { from }]) => [name as SettingName, from]))
+  warnings.push(
+    ...unknownVariables(sources.environment ?? {}),
+    ...unusedSettings(places),
+    ...suspiciousValues(settings, given, config)
+  )
+  const bindAddr = given.get('bindAddr')
+  if (bindAddr?.value === '') {
+    warnings.push(
+      `${
+        bindAddr.typed ?? settings.bindAddr.key
+      }: empty, so the broker listens on all networks; if that is intended, write 0.0.0.0`
+    )
+  }
+  return { config, given: places, warnings }
+}
+
+/**
+ * Returns a complete configuration for an embedded broker, with defaults for the options that are left out. A number is
+ * in the unit that the option's name ends with, so a validated configuration passes through unchanged.
+ *
+ * @throws ConfigError
+ */
+export function brokerConfig (options: Partial<Record<SettingName, unknown>> = {}): BrokerConfig {
+  const problems: string[] = []
+  const given = new Map<string, Given>()
+  for (const [name, value] of Object.entries(options)) {
+    if (!Object.hasOwn(settings, name)) problems.push(`${name}: unknown option${suggestion(name, settingNames)}`)
+    else if (value !== undefined) {
+      given.set(name, { value: withUnit(value, settings[name as SettingName].unit), from: `option ${name}` })
+    }
+  }
+  return check(given, problems)
+}
+
+/** Returns a warning for each setting that was given but has no effect. */
+function unusedSettings (given: ReadonlyMap<SettingName, string>): string[] {
+  return [...given].flatMap(([name, from]) => {
+    if (name === 'threadPort' && !given.has('threadAddresses')) {
+      return [`thread_port (from ${from}) has no effect without thread_addresses`]
+    }
+    const { key, unused }: Setting = settings[name]
+    return unused === undefined
+      ? []
+      : [`${key} (from ${from}) is accepted but ${withoutEffect(unused).replaceAll('`', '')}`]
+  })
+}
+
+/** Returns a warning for each option of an embedded broker that has no effect or a suspicious value. */
+export function optionWarnings (options: object): string[] {
+  const known = Object.entries(options).filter(([name, value]) => Object.hasOwn(settings, name) && value !== undefined)
+  const places = new Map(known.map(([name]) => [name as SettingName, `option ${name}`]))
+  const given = new Map(known.map(([name, value]) => [name, { value, from: `option ${name}`, typed: name }]))
+  return [...unusedSettings(places), ...suspiciousValues(settings, given, {})]
+}
+
+const withUnit = (value: unknown, unit: string | undefined): unknown =>
+  typeof value === 'number' && value >= 0 && unit !== undefined ? `${value}${unit}` : value
+
+function check (given: ReadonlyMap<string, Given>, problems: string[]): BrokerConfig {
+  const config = checkValues(settings, given, problems)
+  const { raftHeartbeatRtt: heartbeat, raftElectionRtt: election } = config
+  // A setting that failed its own validation is undefined here, so these checks do not report it again.
+  if (election <= heartbeat) {
+    problems.push(
+      `raft.election_rtt: ${election} is not allowed; allowed: more than raft.heartbeat_rtt, which is ${heartbeat}`
+    )
+  }
+  if (config.discoveryType !== undefined && config.discoveryEndpoints !== undefined) checkDiscovery(config, problems)
+  if (problems.length === 0) {
+    problems.push(...missingSecuritySettings(config), ...monitorProblems(config), ...coordinatorProblems(config))
+  }
+  if (problems.length > 0) throw new ConfigError(problems)
+  const hasJobsListener = listenersOf({ ...config, jobsPort: 0 }).some(({ protocol }) => protocol === 'jobs')
+  return {
+    ...config,
+    ...!given.has('jobsPort') && (config.securityMode === 'on' || hasJobsListener) && { jobsPort: 0 },
+    // A broker whose session ends loses its partitions, so the default session must not cut the election timeout short.
+    ...!given.has('brokerSessionMs') && { brokerSessionMs: Math.max(config.brokerSessionMs, electionTimeoutMs(config)) }
+  }
+}
+
+/** Returns how long followers wait for a silent leader. @internal */
+export const electionTimeoutMs = (config: BrokerConfig): number => config.raftRttMs * config.raftElectionRtt
+
+function checkDiscovery (
+  { discoveryType, discoveryEndpoints, raftAddr, dataDir }: BrokerConfig,
+  problems: string[]
+): void {
+  const byEtcd = discoveryType === 'etcd'
+  if (byEtcd && discoveryEndpoints.length === 0) {
+    problems.push(
+      'discovery.endpoints: "" is not allowed; allowed: at least one address of etcd, as discovery.type is etcd'
+    )
+  }
+  if (!byEtcd && discoveryEndpoints.length === 0) return
+  if (!byEtcd && discoveryEndpoints.some(endpoint => endpoint.startsWith('https://'))) {
+    problems.push(
+      'discovery.endpoints: https:// is only for etcd; write the raft_addr of each broker as HOST:PORT, ' +
+        'and security.mode encrypts the links'
+    )
+  }
+  const cause = `as ${byEtcd ? 'discovery.type is etcd' : 'discovery.endpoints names other brokers'}`
+  if (raftAddr === '') problems.push(`raft_addr: "" is not allowed; allowed: HOST:PORT, ${cause}`)
+  if (dataDir === 'memory') {
+    problems.push(
+      `data_dir: "memory" is not allowed; allowed: a folder, ${cause}: a voter must store its votes on disk`
+    )
+  }
+}
+
+/** Matches the variables that Kubernetes sets in every container for a service named ringmq. They are not settings. */
+const serviceVariable = /^RINGMQ_(\w+_)?(SERVICE_(HOST|PORT)(_\w+)?|PORT_\d+_(TCP|UDP)(_\w+)?|PORT=(tcp|udp):.*)(=|$)/
+
+function readEnvironment (environment: Readonly<Record<string, string | undefined>>, given: Map<string, Given>): void {
+  for (const [variable, value] of Object.entries(environment)) {
+    const name = nameByVariable.get(variable)
+    if (name !== undefined && value !== undefined) {
+      const before = given.get(name)
+      if (before?.typed !== undefined && before.value !== value) {
+        throw new ConfigError([`${variable} contradicts ${before.typed}; keep one of them`])
+      }
+      given.set(name, { value, from: `environment ${variable}`, typed: variable })
+    }
+  }
+}
+
+/** The variables that only client commands read. */
+const clientVariables = [brokerVariable, 'RINGMQ_PROFILE', 'RINGMQ_PASSWORD', 'RINGMQ_TOKEN']
+
+/** Returns a warning for each `RINGMQ_` variable that neither a broker nor a client command reads. */
+export function unknownVariables (environment: Readonly<Record<string, string | undefined>>): string[] {
+  return Object.entries(environment)
+    .filter(([variable, value]) =>
+      variable.startsWith('RINGMQ_') && !clientVariables.includes(variable) && !nameByVariable.has(variable) &&
+      !serviceVariable.test(`${variable}=${value}`)
+    )
+    .map(([variable]) =>
+      `${variable}: unknown environment variable, ignored${
+        suggestion(variable, [...nameByVariable.keys(), ...clientVariables])
+      }`
+    )
+}

@@ -1,0 +1,395 @@
+/** Defines settings and the kinds of values that they take. No other module validates values or uses valibot. */
+import * as v from 'valibot'
+import { formatAddress, isHost, isWildcard, parseAddress, parseBindAddress } from '../base/address.ts'
+import { isPublicUrl, pathPrefixOf } from '../base/public-url.ts'
+import { expandHome, homeWarning } from './home-path.ts'
+import {
+  type DurationUnit,
+  durationWarning,
+  exactDuration,
+  exactSize,
+  parseDuration,
+  parseSize,
+  retentionWarning,
+  type SizeUnit
+} from '../base/text/units.ts'
+
+/** A kind of value: its schema, and a description of the allowed values. */
+export interface Kind<T> {
+  readonly schema: v.GenericSchema<unknown, T>
+  readonly allowed: string
+  /**
+   * The unit of a plain number in the options of an embedded broker, whose names end with that unit. In a file, a plain
+   * number may have another unit.
+   */
+  readonly unit?: 'ms' | 'B'
+  /** Set if a value in a file is taken verbatim even when it looks like a number, such as `1.10` or `001`. */
+  readonly isText?: true
+  readonly isPath?: true
+}
+
+export interface Setting<T = unknown> extends Kind<T> {
+  readonly key: string
+  /** The default, as a user would write it. */
+  readonly fallback: string | number | boolean
+  readonly meaning: string
+  /** An alternative key that files may use. */
+  readonly alias?: string
+  /** A shorter name that replaces the key in the flag, and that a variable may use. */
+  readonly short?: string
+  /** Set if the value is validated but has no effect. */
+  readonly unused?: Unused
+  /** Set if the value may hold secrets. Whatever prints settings must use {@link shownValue}. */
+  readonly isSecret?: true
+}
+
+/** Returns a setting's value for logs, errors and other output. */
+export const shownValue = ({ isSecret }: Setting, value: unknown): unknown =>
+  isSecret === true && String(value) !== '' ? '[hidden]' : value
+
+/** Describes a setting that existing configuration files contain, but that RingMQ does not need, or not yet. */
+export interface Unused {
+  readonly until: 'later' | 'never'
+  /** The end of a sentence that says what the broker does instead. */
+  readonly instead: string
+}
+/** Returns the explanation for a user of a setting that has no effect. */
+export const withoutEffect = ({ until, instead }: Unused): string =>
+  `has no effect${until === 'later' ? ' yet' : ''}: ${instead}`
+
+/** Returns a schema that normalizes a value with `prepare` before `schema` validates it. */
+const prepared = <T>(
+  prepare: (value: unknown) => unknown,
+  schema: v.GenericSchema<unknown, T>
+): v.GenericSchema<unknown, T> =>
+  // Objects skip `prepare`: they are never scalar values, and converting one to a string may throw.
+  v.pipe(v.unknown(), v.transform(value => typeof value === 'object' ? value : prepare(value)), schema)
+const wholeNumber = (min: number, max: number): v.GenericSchema<unknown, number> =>
+  v.pipe(v.number() as v.GenericSchema<unknown, number>, v.integer(), v.minValue(min), v.maxValue(max))
+
+const numberAsText = (value: unknown): unknown => typeof value === 'number' ? String(value) : value
+export const text = (allowed: string, lengthMin = 0): Kind<string> => ({
+  schema: prepared(
+    numberAsText,
+    v.pipe(v.string() as v.GenericSchema<unknown, string>, v.minLength(lengthMin), v.maxLength(4096))
+  ),
+  allowed,
+  isText: true
+})
+/** The path of a file or folder, in which `~` stands for the home folder. */
+export const path = (allowed: string, lengthMin = 0): Kind<string> => {
+  const { schema, ...kind } = text(allowed, lengthMin)
+  return {
+    ...kind,
+    schema: v.pipe(schema, v.check(value => !/\p{Cc}/u.test(value)), v.transform(expandHome)),
+    isPath: true
+  }
+}
+export const nodeName: Kind<string> = {
+  schema: prepared(numberAsText, v.pipe(v.string() as v.GenericSchema<unknown, string>, v.regex(/^[\w.-]{1,128}$/))),
+  allowed: '1 to 128 letters, digits, ".", "_" or "-"',
+  isText: true
+}
+export const boolean: Kind<boolean> = {
+  schema: prepared(
+    value =>
+      ({ true: true, yes: true, on: true, 1: true, false: false, no: false, off: false, 0: false })[
+        String(value).trim().toLowerCase()
+      ],
+    v.boolean() as v.GenericSchema<unknown, boolean>
+  ),
+  allowed: 'true or false'
+}
+export const integer = (min: number, max: number): Kind<number> => ({
+  schema: prepared(
+    value => typeof value === 'string' && /^-?\d+$/.test(value.trim()) ? Number(value) : value,
+    wholeNumber(min, max)
+  ),
+  allowed: `a whole number from ${min} to ${max}`
+})
+export const duration = (minMs: number, bare: DurationUnit = 'ms'): Kind<number> => ({
+  unit: 'ms',
+  schema: prepared(value => parseDuration(value, bare), wholeNumber(minMs, Number.MAX_SAFE_INTEGER)),
+  allowed: `a duration such as 10ms, 5s, 5m, 24h or 7d (a number without a unit means ${bare})${
+    minMs > 0 ? `, at least ${minMs} ms` : ''
+  }`
+})
+export const size = (minBytes: number, maxBytes: number, bare: SizeUnit = 'B'): Kind<number> => ({
+  unit: 'B',
+  schema: prepared(value => parseSize(value, bare), wholeNumber(minBytes, maxBytes)),
+  allowed: `a size from ${exactSize(minBytes)} to ${exactSize(maxBytes)}, such as 1MiB ` +
+    `(a number without a unit means ${bare})`
+})
+/** -1 stands for "no limit", as it does in Kafka's topic settings. */
+export const orUnlimited = (kind: Kind<number>): Kind<number> => ({
+  ...kind,
+  schema: prepared(
+    value => String(value) === 'unlimited' || Number(value) === -1 ? -1 : value,
+    v.union([v.literal(-1), kind.schema]) as v.GenericSchema<unknown, number>
+  ),
+  allowed: `${kind.allowed}, or -1 for no limit`
+})
+export const oneOf = <const T extends string>(...values: readonly T[]): Kind<T> => ({
+  schema: prepared(
+    value => typeof value === 'string' ? value.trim().toLowerCase() : value,
+    v.picklist(values) as unknown as v.GenericSchema<unknown, T>
+  ),
+  allowed: `one of ${values.filter(value => value !== '').join(', ')}${
+    (values as readonly string[]).includes('') ? ', or empty' : ''
+  }`
+})
+/**
+ * Returns an address in its canonical form, without `http://`. An invalid address is returned unchanged, so that
+ * {@link addressShape} rejects it.
+ */
+const canonical = (text: string): string => {
+  const address = parseAddress(text.replace(/^http:\/\/(.*?)\/?$/i, '$1'))
+  return address === undefined ? text : formatAddress(address)
+}
+const addressShape = v.check((text: string) => parseAddress(text) !== undefined)
+/** A host without a port. Brackets around an IPv6 address are removed, and an empty value becomes `empty`. */
+const host = (isAllowed: (host: string) => boolean, allowed: string, empty = ''): Kind<string> => ({
+  schema: prepared(
+    value => typeof value === 'string' ? value.trim().replace(/^\[([\da-f:.]+)\]$/i, '$1') || empty : value,
+    v.pipe(v.string() as v.GenericSchema<unknown, string>, v.check(isAllowed))
+  ),
+  allowed
+})
+export const bindHost = host(
+  isHost,
+  'an IP address or host name, without port; empty: 0.0.0.0, all networks',
+  '0.0.0.0'
+)
+const reachable = 'a host name or IP address that others can reach, so not 0.0.0.0 or ::'
+export const advertisedHost = host(
+  text => text === '' || (isHost(text) && !isWildcard(text)),
+  `${reachable}, without port (advertised_port has it) and without PLAINTEXT://, or empty`
+)
+/** An address that other brokers can connect to, or empty. */
+export const advertisedAddress: Kind<string> = {
+  schema: prepared(
+    value => typeof value === 'string' ? canonical(value.trim()) : value,
+    v.pipe(
+      v.string() as v.GenericSchema<unknown, string>,
+      v.check(text => text === '' || !isWildcard(parseAddress(text)?.host ?? '::'))
+    )
+  ),
+  allowed: `HOST:PORT with ${reachable}, or empty`
+}
+/** A single address, or empty. */
+export const address: Kind<string> = {
+  schema: prepared(
+    value => typeof value === 'string' ? canonical(value.trim()) : value,
+    v.union([v.literal(''), v.pipe(v.string(), addressShape)]) as unknown as v.GenericSchema<unknown, string>
+  ),
+  allowed: 'HOST:PORT with a port from 1 to 65535 (an IPv6 address in brackets), or empty'
+}
+/** An address to listen on. */
+export const bindAddress: Kind<string> = {
+  schema: v.pipe(v.string(), v.trim(), v.check(text => parseBindAddress(text) !== undefined)) as Kind<string>['schema'],
+  allowed: 'HOST:PORT (an IPv6 address in brackets; port 0 chooses a free one)'
+}
+/** An endpoint keeps its `https://`, which only etcd's may have. */
+const canonicalEndpoint = (text: string): string => {
+  const [, secure] = /^https:\/\/(.*?)\/?$/i.exec(text) ?? []
+  return secure === undefined ? canonical(text) : `https://${canonical(secure)}`
+}
+export const endpoints: Kind<readonly string[]> = {
+  schema: prepared(
+    value => (typeof value === 'string' ? value.split(',') : value),
+    v.pipe(
+      v.unknown(),
+      v.transform(value =>
+        Array.isArray(value)
+          ? value.map(item => typeof item === 'string' ? canonicalEndpoint(item.trim()) : item).filter(item =>
+            item !== ''
+          )
+          : value
+      ),
+      v.array(v.pipe(v.string(), v.check(text => parseAddress(text.replace(/^https:\/\//, '')) !== undefined))),
+      v.maxLength(1000)
+    ) as unknown as v.GenericSchema<unknown, readonly string[]>
+  ),
+  allowed: 'a list of HOST:PORT (IPv6 addresses in brackets; https://HOST:PORT for etcd with TLS), ' +
+    'or one comma-separated string'
+}
+/** A list of addresses whose ports are optional. */
+export const brokers: Kind<readonly string[]> = {
+  schema: prepared(
+    value => typeof value === 'string' ? value.split(',').map(part => part.trim()).filter(part => part !== '') : value,
+    v.pipe(
+      v.array(
+        v.pipe(
+          v.string(),
+          v.trim(),
+          v.check(text => parseAddress(text) !== undefined || parseAddress(`${text}:1`) !== undefined)
+        )
+      ) as unknown as v.GenericSchema<unknown, readonly string[]>,
+      v.minLength(1),
+      v.maxLength(1000)
+    )
+  ),
+  allowed: 'a list of HOST or HOST:PORT (without http://; IPv6 addresses in brackets), or one comma-separated string'
+}
+
+export const orEmpty = <T>(kind: Kind<T>): Kind<T | ''> => ({
+  ...kind,
+  schema: v.union([v.literal(''), kind.schema]) as v.GenericSchema<unknown, T | ''>,
+  allowed: `${kind.allowed}, or empty`
+})
+/** A list, which may also be written as one string. */
+export const listOf = <T>(kind: Kind<T>, separator = ','): Kind<readonly T[]> => ({
+  schema: prepared(
+    value => typeof value === 'string' ? value.split(separator).filter(part => part.trim() !== '') : value,
+    v.pipe(v.array(kind.schema), v.maxLength(1000)) as unknown as v.GenericSchema<unknown, readonly T[]>
+  ),
+  allowed: `a list, or one string with "${separator}" between the values; each is ${kind.allowed}`
+})
+/**
+ * A list of objects, whose fields the caller validates.
+ * @param parse  converts the text of a flag or variable
+ */
+export const entries = <T>(countMax: number, parse: (text: string) => unknown): Kind<readonly T[]> => ({
+  schema: prepared(
+    value => value === '' ? [] : typeof value === 'string' ? parse(value) : value,
+    v.pipe(v.array(v.custom(isFlatObject)), v.maxLength(countMax)) as unknown as v.GenericSchema<unknown, readonly T[]>
+  ),
+  allowed: `a list of at most ${countMax} entries with keys and values, in YAML or JSON`
+})
+const isScalar = (value: unknown): boolean => typeof value !== 'object' || value === null
+/** Nesting is rejected, because a YAML alias can make an entry contain itself. */
+const isFlatObject = (value: unknown): boolean =>
+  !isScalar(value) && !Array.isArray(value) && Object.values(value as object).flat().every(isScalar)
+const shaped = (isAllowed: (text: string) => boolean, allowed: string): Kind<string> => ({
+  schema: v.pipe(v.string(), v.trim(), v.maxLength(4096), v.check(isAllowed)) as Kind<string>['schema'],
+  allowed
+})
+export const principal = shaped(text => /^User:(?!\*$)\P{Cc}+$/u.test(text), 'a principal such as User:alice')
+export const webHost = shaped(
+  text => !/[\s@/\\?#*]/.test(text) && URL.canParse(`http://${text}`),
+  'a host name with an optional port, such as mq.example.com or mq.example.com:8443'
+)
+export const publicUrl: Kind<string> = {
+  schema: v.pipe(
+    v.string(),
+    v.trim(),
+    v.check(isPublicUrl),
+    v.transform(text => new URL(text).origin + pathPrefixOf(text))
+  ) as Kind<string>['schema'],
+  allowed: "an address such as https://example.com/mq, without /ui or another of the broker's own paths"
+}
+export const httpsUrl = shaped(text => {
+  const url = URL.parse(text)
+  return url?.protocol === 'https:' && url.username === '' && url.password === ''
+}, 'an https:// address without a user or password')
+export const network = shaped(text => {
+  const [, host, bits = 0] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? []
+  return v.is(v.pipe(v.string(), v.ip()), host) && Number(bits) <= (host.includes(':') ? 128 : 32)
+}, 'an IP address, or a network such as 10.0.0.0/8')
+
+export const maxInt32 = 2 ** 31 - 1
+export const setting = <T>(
+  key: string,
+  fallback: Setting['fallback'],
+  kind: Kind<T>,
+  meaning: string,
+  more: Pick<Setting, 'alias' | 'short' | 'unused' | 'isSecret'> = {}
+): Setting<T> => ({ key, fallback, ...kind, meaning, ...more })
+
+/** The validated values by setting name. */
+export type Values<Settings extends Record<string, Setting>> = {
+  readonly [Name in keyof Settings]: Settings[Name] extends Setting<infer T> ? T : never
+}
+
+export interface Given {
+  readonly value: unknown
+  /** The source of the value, for error messages: a file name, a flag or a variable. */
+  readonly from: string
+  /** The flag, variable or option that the user typed, if it was not the setting's key. */
+  readonly typed?: string
+}
+
+/** The configuration is invalid. The message has one line for each problem. */
+export class ConfigError extends Error {
+  override name = 'ConfigError'
+  /** Each entry names an invalid setting and its allowed values. */
+  readonly problems: readonly string[]
+  constructor (problems: readonly string[]) {
+    super(problems.join('\n'))
+    this.problems = problems
+  }
+}
+
+/**
+ * Returns a hint for values such as `"C:\temp"`. The `\t` is parsed as a tab, but the error prints it just as the user
+ * typed it.
+ */
+const hintOn = (value: unknown): string =>
+  typeof value === 'string' && /\p{Cc}/u.test(value)
+    ? '; \\t, \\n and the like are escapes in double quotes: write a Windows path in single quotes, or with /'
+    : ''
+
+/** Returns a rejected value for an error message, without the user and password of an address in it. */
+function quoted (value: unknown): string {
+  try {
+    return String(JSON.stringify(value)).replaceAll(/(?<=:\/\/)[^"]*@/g, '[hidden]@')
+  } catch {
+    return 'a value that contains itself'
+  }
+}
+
+const secondMs = 1000
+/** For a setting that usually takes seconds, a plain number below this was probably not meant as milliseconds. */
+const suspiciousMs = 100
+
+/** Returns a warning for each value that is probably a mistake: `timeout: 5` in a file, `6M`, or a folder named `~`. */
+export function suspiciousValues (
+  settings: Record<string, Setting>,
+  given: ReadonlyMap<string, Given>,
+  values: Readonly<Record<string, unknown>>
+): string[] {
+  return [...given].flatMap(([name, { value, from, typed }]) => {
+    const { key, unit, fallback, isPath } = settings[name]!
+    const warning = isPath === true
+      ? homeWarning(String(value))
+      : unit === 'ms'
+      ? durationWarning(value) ?? (key === 'log.retention_ms' ? retentionWarning(value) : undefined)
+      : undefined
+    if (warning !== undefined) return [`${typed ?? `${key} (from ${from})`}: ${warning}`]
+    const isSuspicious = typed === undefined && unit === 'ms' && !key.endsWith('_ms') && /^\d+$/.test(String(value)) &&
+      values[name] === Number(value) &&
+      Number(value) > 0 && Number(value) < suspiciousMs && (parseDuration(fallback) ?? 0) >= secondMs
+    return isSuspicious ? [`${key} (from ${from}) is ${value} milliseconds; for seconds write ${value}s`] : []
+  })
+}
+
+/** Returns the given or default value of every setting, and appends a line to `problems` for each invalid one. */
+export function checkValues<Settings extends Record<string, Setting>> (
+  settings: Settings,
+  given: ReadonlyMap<string, Given>,
+  problems: string[]
+): Values<Settings> {
+  const values: Record<string, unknown> = {}
+  for (const [name, { schema, fallback, key, allowed }] of Object.entries(settings)) {
+    const { value, from, typed } = given.get(name) ?? { value: fallback, from: 'default' }
+    const result = v.safeParse(schema, value)
+    if (result.success) values[name] = result.output
+    else {
+      problems.push(
+        `${typed ?? key}: ${settings[name]!.isSecret === true ? 'the value' : quoted(value)} ${
+          typed === undefined ? `(from ${from}) ` : ''
+        }is not allowed; allowed: ${allowed}${hintOn(value)}`
+      )
+    }
+  }
+  return values as Values<Settings>
+}
+
+/** Formats a value as it could be written in a configuration file. */
+export function asWritten (value: unknown, unit: Setting['unit']): string {
+  if (Array.isArray(value) && value.some(item => typeof item === 'object' || String(item).includes(','))) {
+    return JSON.stringify(value)
+  }
+  if (typeof value !== 'number' || value < 0 || unit === undefined) return String(value)
+  return unit === 'ms' ? exactDuration(value) : exactSize(value)
+}

@@ -1,0 +1,46 @@
+/** The claim by which a topic says that it holds the failed messages of a group, and the names of such topics. */
+import { crc32c } from '../base/encoding/crc32c.ts'
+
+export interface Claim {
+  /** The original topic. */
+  readonly topic: string
+  readonly group: string
+}
+
+export const claimSetting = 'ringmq.retry.of'
+export const retrySuffix = '.retry'
+const nameCharsMax = 249
+
+/** Whether a topic holds dead letters. A retry topic has the same setting, but also has delays enabled. */
+export const holdsDeadLetters = (config: Readonly<Record<string, string>>): boolean =>
+  Boolean(config[claimSetting]) && config['ringmq.delay'] !== 'true'
+
+/** Parses the value of `ringmq.retry.of`, or returns undefined if it is malformed. */
+export function parseClaim (value: string): Claim | undefined {
+  const at = value.indexOf('/')
+  return at < 1 || at === value.length - 1 ? undefined : { topic: value.slice(0, at), group: value.slice(at + 1) }
+}
+
+/**
+ * Returns a name such as `orders.billing.dlq`.
+ *
+ * A group name may contain any character, but a topic name may not. So each byte of the group name other than letters,
+ * digits and `-` is escaped as `_xx`. The escaped name has no dot, so no two groups get the same topic. A name that
+ * would be too long is truncated and gets a hash before its suffix. Only such names can collide, and the topic's claim
+ * detects that.
+ */
+export function derivedName ({ topic, group }: Claim, suffix: string): string {
+  const part = [...Buffer.from(group)].map(byte =>
+    /[A-Za-z0-9-]/.test(String.fromCharCode(byte))
+      ? String.fromCharCode(byte)
+      : `_${byte.toString(16).padStart(2, '0')}`
+  ).join('')
+  const stem = `${topic}.${part}`
+  if (stem.length + suffix.length <= nameCharsMax) return stem + suffix
+  const end = `-${crc32c(Buffer.from(stem)).toString(16).padStart(8, '0')}${suffix}`
+  return stem.slice(0, nameCharsMax - end.length) + end
+}
+
+/** Whether the group's own consumers could have given a topic this name. */
+export const isDerivedName = (name: string, claim: Claim): boolean =>
+  name === derivedName(claim, name.slice(name.lastIndexOf('.')))

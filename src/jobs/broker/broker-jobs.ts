@@ -1,0 +1,71 @@
+/** Converts between the jobs of the brokers' client and those of a storage, which omit the fields that do not apply. */
+import { bufferOf } from '../../base/buffers.ts'
+import { jobBounds } from '../../domain/job-bounds.ts'
+import { tickOfRunKey } from '../../base/timing/timing.ts'
+import { invalidArgument } from '../../client/errors/error.ts'
+import type { ClaimedJob, SeenJob as JobSeen, TubeCounts, TubeLimits } from '../../client/jobs/job-client.ts'
+import type { JobStatus } from '../../client/jobs/job-status.ts'
+import type { StoredChild, StoredLimits, StoredStatus } from '../storage/storage-features.ts'
+import { type JobCounts, type SeenJob, seenState, type StoredJob } from '../storage/storage.ts'
+
+export function tubeOf (topic: string): string {
+  if (Buffer.byteLength(topic) <= jobBounds.tubeBytesMax) return topic
+  throw invalidArgument('topic', topic, `with brokers at most ${jobBounds.tubeBytesMax} bytes`)
+}
+
+export function stored (
+  { id, tube, body, priority, ttrMs, attempts, crashes, key, keepsResult, runKey, trace }: ClaimedJob
+): StoredJob {
+  const job = { id, topic: tube, body: bufferOf(body), priority, ttrMs, attempts, crashes }
+  if (key === '' && !keepsResult && runKey === '' && trace === '') return job
+  return {
+    ...job,
+    ...key !== '' && { key },
+    ...keepsResult && { keepsResult },
+    ...runKey !== '' && { schedule: tickOfRunKey(runKey) },
+    ...trace !== '' && { trace }
+  }
+}
+
+/** Returns no job for one that is done, because a storage shows only the status of such a job. */
+export function seen (job: JobSeen): SeenJob[] {
+  const { state, remainingMs, lastError, stack, parent } = job
+  if (state === 'done') return []
+  return [{
+    ...stored(job),
+    ...seenState(state === 'failed' ? 'blocked' : state),
+    remainingMs,
+    ...lastError !== '' && { lastError },
+    ...stack !== '' && { stack },
+    ...parent !== 0 && { parent }
+  }]
+}
+
+export const storedStatus = ({ verdict, result, resultDropped, lastError, progress }: JobStatus): StoredStatus => ({
+  state: verdict,
+  ...result !== undefined && { result: bufferOf(result) },
+  ...resultDropped && { isResultDropped: true },
+  ...lastError !== undefined && verdict !== 'done' && verdict !== 'cancelled' && { error: lastError },
+  ...progress !== undefined && { progress: bufferOf(progress) }
+})
+
+export const storedChild = (child: JobStatus): StoredChild => ({
+  id: child.id,
+  topic: child.tube,
+  ...storedStatus(child)
+})
+
+/** A storage counts a failed job among the blocked ones, and the brokers count it apart. */
+export const countsOf = ({ delayed, ready, reserved, buried, blocked, failed }: TubeCounts): JobCounts => ({
+  delayed,
+  ready,
+  reserved,
+  buried,
+  ...blocked + failed > 0 && { blocked: blocked + failed },
+  ...failed > 0 && { failed }
+})
+
+export function storedLimits (limits: TubeLimits): StoredLimits {
+  const entries = Object.entries({ ...limits, burst: limits.burst || limits.rate })
+  return Object.fromEntries(entries.filter(([, limit]) => limit !== 0 && limit !== false))
+}

@@ -1,0 +1,394 @@
+/**
+ * Stores jobs in a cluster of brokers, where beanstalkd clients see the same jobs (docs/guides/jobs.md). The brokers
+ * track delays and TTRs, and respond to a waiting worker as soon as a job is ready.
+ */
+import { clusterAt, type RingMQOptions } from '../../client/cluster/cluster-options.ts'
+import type { Cluster, ClusterOptions } from '../../client/cluster/cluster.ts'
+import { ClosedError } from '../../client/errors/connection-error.ts'
+import { RingMQError, shown } from '../../client/errors/error.ts'
+import type { Finished, JobClient, JobToFinish } from '../../client/jobs/job-client.ts'
+import { sleep } from '../../client/timers.ts'
+import { warnOnce } from '../../client/warnings.ts'
+import { countsOf, seen, stored, storedChild, storedLimits, storedStatus, tubeOf } from './broker-jobs.ts'
+import { listedSchedule, scheduledJob, storedSchedule } from '../schedules/broker-schedules.ts'
+import { warnOfNamesake } from '../schedules/schedule.ts'
+import type { AddedJob, Cancellation, JobSearch, SearchPage, StoredSchedule } from '../storage/storage-control.ts'
+import { BrokerTokens } from './broker-tokens.ts'
+import type {
+  ChildFailurePolicy,
+  NewFlowJob,
+  NewSchedule,
+  SeenSchedule,
+  StoredChild,
+  StoredLimits,
+  StoredStatus
+} from '../storage/storage-features.ts'
+import type {
+  JobCounts,
+  JobKey,
+  JobState,
+  JobStorage,
+  NewJob,
+  Outcome,
+  SeenJob,
+  StoredJob
+} from '../storage/storage.ts'
+import { TurnBatch } from '../queue/turn-batch.ts'
+
+/** Options of `new BrokerStorage()`, which are the same as those of `new RingMQ()`. */
+export type BrokerStorageOptions = RingMQOptions
+
+interface CallOptions {
+  /** The error codes that mean that the queue is full. */
+  readonly full?: ReadonlySet<string>
+  /** Whether the call waits for jobs, in which case `close()` does not wait for it. */
+  readonly waits?: boolean
+  /** Whether it is the first call, which needs no feature but the job queue itself. */
+  readonly opens?: boolean
+}
+
+/** Limits the total size of the bodies in one request. */
+const putBytesMax = 16 * 2 ** 20
+/** How long `close()` waits for calls in flight. */
+const closeMsMax = 1000
+
+/** The clusters of {@link storageOn}, by the options that stand for them. This keeps them out of the public types. */
+const lentClusters = new WeakMap<BrokerStorageOptions, () => Promise<Cluster>>()
+
+/** Returns a storage that uses the connections of an existing client, and leaves them open when it closes. */
+export function storageOn (open: () => Promise<Cluster>): BrokerStorage {
+  const options = { brokers: [] }
+  lentClusters.set(options, open)
+  return new BrokerStorage(options)
+}
+
+/** Stores jobs in a cluster of brokers, where beanstalkd clients can see them too. */
+export class BrokerStorage implements JobStorage {
+  readonly isShared = true
+  readonly canWait = true
+  readonly #source: ClusterOptions | (() => Promise<Cluster>)
+  /** Undefined if the cluster is lent. */
+  #cluster: Cluster | undefined
+  #jobs: JobClient | undefined
+  readonly #tokens = new BrokerTokens()
+  readonly #finishes = new TurnBatch((jobs: JobToFinish[]) => this.#client(client => client.finish(jobs)))
+  readonly #statuses = new TurnBatch((ids: number[]) => this.#read(client => client.statuses(ids)))
+  readonly #children = new TurnBatch((ids: number[]) => this.#read(client => client.children(ids)))
+  /** Calls in flight, except those that wait. */
+  readonly #calls = new Set<Promise<unknown>>()
+  #isReached = false
+  #reaching: Promise<void> | undefined
+  #closing: Promise<void> | undefined
+  /** Counts the calls of `close()`, so that `open()` notices one. */
+  #closes = 0
+  /** Most unknown jobs have simply ended, so the storage examines one at a time, and none after its warning. */
+  #examinesUnknown = true
+
+  /** @throws RingMQError  INVALID_ARGUMENT */
+  constructor (options: BrokerStorageOptions) {
+    this.#source = lentClusters.get(options) ?? clusterAt(options)
+  }
+
+  async open (): Promise<void> {
+    const closes = this.#closes
+    // Imported lazily, because programs with other storages do not need these modules.
+    const [{ Cluster }, { JobClient }] = await Promise.all([
+      import('../../client/cluster/cluster.ts'),
+      import('../../client/jobs/job-client.ts')
+    ])
+    const source = typeof this.#source === 'function' ? await this.#source() : this.#source
+    await this.#closing
+    if (this.#closes !== closes) throw new ClosedError()
+    this.#jobs?.close()
+    this.#cluster?.close()
+    this.#jobs = new JobClient(source instanceof Cluster ? source : this.#cluster = new Cluster(source))
+    // A client's queue has no start that could report an outage, so each of its calls deals with that itself.
+    this.#isReached = !(source instanceof Cluster)
+    if (!this.#isReached) return
+    try {
+      // The first request makes the brokers create the job queue if it does not exist.
+      await this.#request(async client => await client.reach(), { opens: true })
+    } catch (error) {
+      await this.close()
+      throw error
+    }
+  }
+
+  /** Calls in flight get a second to finish. Then they fail with CLOSED, as waiting claims and later calls do. */
+  async close (): Promise<void> {
+    this.#closes++
+    const [jobs, cluster] = [this.#jobs, this.#cluster]
+    this.#flush()
+    this.#jobs = this.#cluster = undefined
+    if (jobs !== undefined) {
+      this.#closing = this.#drain().then(() => {
+        jobs.close()
+        cluster?.close()
+      })
+    }
+    await this.#closing
+  }
+
+  async #drain (): Promise<void> {
+    const drained = new AbortController()
+    await Promise.race([Promise.allSettled(this.#calls), sleep(closeMsMax, drained.signal)])
+    drained.abort()
+  }
+
+  async put (jobs: readonly NewJob[]): Promise<number[]> {
+    return (await this.add(jobs)).map(({ id }) => id)
+  }
+
+  async add (jobs: readonly NewJob[]): Promise<AddedJob[]> {
+    const toPut = jobs.map(({ topic, ...job }) => ({ ...job, tube: tubeOf(topic) }))
+    const added: AddedJob[] = []
+    for (let start = 0; start < toPut.length;) {
+      let end = start + 1
+      for (
+        let bytes = toPut[start]!.body.length;
+        end < toPut.length && (bytes += toPut[end]!.body.length) <= putBytesMax;
+      ) end++
+      const put = toPut.slice(start, end)
+      added.push(...await this.#request(async client => await client.put(put), { full: fullErrors }))
+      start = end
+    }
+    return added
+  }
+
+  async claim (topics: readonly string[], count: number, token: string, waiting?: AbortSignal): Promise<StoredJob[]> {
+    if (count === 0) return []
+    const tubes = topics.map(tubeOf)
+    const wait = waiting === undefined ? {} : { waitMs: Infinity, signal: waiting }
+    const options = { limit: count, token: this.#tokens.begin(token).number, ...wait }
+    const waits = waiting !== undefined
+    return (await this.#request(async client => await client.reserve(tubes, options), { waits })).map(stored)
+  }
+
+  async finish ({ id, topic }: JobKey, token: string | undefined, outcome: Outcome): Promise<boolean> {
+    const held = token === undefined ? undefined : this.#tokens.of(token)
+    const number = held?.number ?? 0
+    const job: JobToFinish = outcome.to === 'deleted'
+      ? {
+        id,
+        token: number,
+        to: 'deleted',
+        value: outcome.result,
+        resultDropped: outcome.isResultDropped,
+        isLate: outcome.isLate
+      }
+      : { id, token: number, ...outcome }
+    if (!await this.#finish(job, topic) || held?.ended.has(id) === true) return false
+    held?.ended.add(id)
+    return true
+  }
+
+  async extend ({ id, topic }: JobKey, token: string, progress?: Buffer): Promise<boolean> {
+    return await this.#finish({ id, token: this.#tokens.of(token).number, to: 'extended', value: progress }, topic)
+  }
+
+  async sweep (): Promise<number> {
+    return Infinity
+  }
+
+  async find (id: number): Promise<SeenJob | undefined> {
+    const job = await this.#request(async client => await client.find(id))
+    return job && seen(job)[0]
+  }
+
+  async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
+    return (await this.#request(async client => await client.first(tubeOf(topic), state, count))).flatMap(seen)
+  }
+
+  async counts (topic?: string): Promise<Map<string, JobCounts>> {
+    const tubes = await this.#request(async client =>
+      await client.tubes(topic === undefined ? undefined : tubeOf(topic))
+    )
+    const counts = tubes.map(tube => [tube.name, countsOf(tube)] as const)
+    // Omit empty tubes, which exist only because a client uses or watches them.
+    return new Map(counts.filter(([, counts]) => Object.values(counts).some(count => count > 0)))
+  }
+
+  async status (id: number, waiting?: AbortSignal): Promise<StoredStatus> {
+    const status = waiting === undefined || waiting.aborted
+      ? await this.#statuses.add(id)
+      : await this.#client(client => client.wait(id, waiting), { waits: true })
+    if (status === undefined) return { state: 'pending' }
+    if (status.state === 'unknown') await this.#warnIfUnreadable(id)
+    return status.isGone ? { state: 'unknown' } : storedStatus(status)
+  }
+
+  /** A status needs the right Read, whereas a job's producer may already find it with Write. */
+  async #warnIfUnreadable (id: number): Promise<void> {
+    if (this.#jobs?.isSecured !== true || !this.#examinesUnknown) return
+    this.#examinesUnknown = false
+    const job = await this.#client(client => client.find(id, false)).catch(() => undefined)
+    this.#examinesUnknown = job === undefined
+    if (job === undefined) return
+    warnOnce(
+      `job ${id} counts as unknown, because this user lacks the right Read on the tube ${shown(job.tube)}`,
+      'unreadable job'
+    )
+  }
+
+  async putFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<number> {
+    return (await this.addFlow(jobs, onChildFailure)).id
+  }
+
+  async addFlow (jobs: readonly NewFlowJob[], onChildFailure: ChildFailurePolicy): Promise<AddedJob> {
+    const put = jobs.map(({ topic, ...job }) => ({ ...job, tube: tubeOf(topic), onChildFailure }))
+    return (await this.#request(async client => await client.put(put), { full: fullErrors })).at(-1)!
+  }
+
+  async children (id: number): Promise<StoredChild[]> {
+    const [children, { state }] = await Promise.all([this.#children.add(id), this.#statuses.add(id)])
+    // For the console, the brokers also list those children of a finished job that they still have.
+    return state === 'done' ? [] : children.map(storedChild)
+  }
+
+  async cancel (id: number): Promise<Cancellation> {
+    return await this.#request(async client => await client.cancel(id))
+  }
+
+  async findId (topic: string, uniqueId: string): Promise<number | undefined> {
+    return await this.#request(async client => await client.findId(tubeOf(topic), uniqueId))
+  }
+
+  async setPaused (topic: string, isPaused: boolean): Promise<void> {
+    await this.#request(async client => await client.pause(tubeOf(topic), isPaused ? Infinity : 0), {
+      full: fullErrors
+    })
+  }
+
+  async isPaused (topic: string): Promise<boolean> {
+    const [tube] = await this.#request(async client => await client.tubes(tubeOf(topic)))
+    return tube !== undefined && tube.pauseLeftMs > 0
+  }
+
+  async failed (topic: string, count: number): Promise<SeenJob[]> {
+    return (await this.#request(async client => await client.first(tubeOf(topic), 'failed', count))).flatMap(seen)
+  }
+
+  async search (topic: string, search: JobSearch): Promise<SearchPage> {
+    const { jobs, cursor } = await this.#request(async client => await client.search(tubeOf(topic), search))
+    return { jobs: jobs.flatMap(seen), ...cursor !== undefined && { cursor } }
+  }
+
+  async setLimits (topic: string, limits: StoredLimits): Promise<void> {
+    await this.#request(async client => await client.setLimits(tubeOf(topic), limits), { full: fullErrors })
+  }
+
+  async limits (topic: string): Promise<StoredLimits> {
+    const [tube] = await this.#request(async client => await client.tubes(tubeOf(topic)))
+    return tube?.limits == null ? {} : storedLimits(tube.limits)
+  }
+
+  async setSchedule (schedule: NewSchedule): Promise<void> {
+    const [{ name, timing }, job] = [schedule, scheduledJob(schedule)]
+    const warn = (other: string): void => warnOfNamesake(schedule, other)
+    await this.#request(async client => await client.schedules.set(name, job, timing, warn), { full: fullErrors })
+  }
+
+  async deleteSchedule (name: string, topic?: string): Promise<boolean> {
+    return await this.#request(async client => await client.schedules.delete(name, topic))
+  }
+
+  async listSchedules (): Promise<SeenSchedule[]> {
+    return (await this.#request(async client => await client.schedules.list())).map(listedSchedule)
+  }
+
+  async findSchedule (name: string, topic?: string): Promise<StoredSchedule | undefined> {
+    const found = await this.#request(async client => await client.schedules.find(name, topic))
+    return found && storedSchedule(found, found.job)
+  }
+
+  async setSchedulePaused (name: string, topic: string | undefined, isPaused: boolean): Promise<boolean> {
+    return await this.#request(async client => await client.schedules.setPaused(name, isPaused, topic))
+  }
+
+  async triggerSchedule (name: string, topic?: string): Promise<number | undefined> {
+    return await this.#request(async client => await client.schedules.trigger(name, topic), { full: fullErrors })
+  }
+
+  async #finish (job: JobToFinish, topic: string): Promise<boolean> {
+    let finished: Finished
+    try {
+      finished = await this.#finishes.add(job, job.value?.length)
+    } catch (error) {
+      // The progress of another job has failed the batch, because the brokers are too old for it.
+      if (!isUnsupported(error) || job.value !== undefined) throw error
+      finished = (await this.#client(async client => await client.finish([job])))[0]!
+    }
+    // A repeat counts as a failure: an earlier call had already ended the reservation.
+    const isDone = finished.isDone && !finished.isRepeated
+    if (!isDone && this.#jobs !== undefined) await this.#client(async client => await client.checkRight(job, topic))
+    return isDone
+  }
+
+  /** Sends the collected calls, so that calls take effect in order. */
+  #flush (): void {
+    this.#statuses.flush()
+    this.#children.flush()
+    this.#finishes.flush()
+  }
+
+  async #request<T> (request: (client: JobClient) => Promise<T>, options?: CallOptions): Promise<T> {
+    this.#flush()
+    return await this.#client(request, options)
+  }
+
+  /** A read sees the jobs that were finished before it. */
+  async #read<T> (request: (client: JobClient) => Promise<T>): Promise<T> {
+    this.#finishes.flush()
+    return await this.#client(request)
+  }
+
+  /** The first calls wait for a leader together, because separate retries would change their order. */
+  #reach (client: JobClient): Promise<void> {
+    return (this.#reaching ??= client.reach().then(() => {
+      this.#isReached = true
+    }, error => {
+      this.#reaching = undefined
+      throw error
+    }))
+  }
+
+  async #client<T> (request: (client: JobClient) => Promise<T>, options: CallOptions = {}): Promise<T> {
+    if (this.#jobs === undefined) throw new ClosedError()
+    const client = this.#jobs
+    const call = this.#isReached || options.waits === true
+      ? request(client)
+      : this.#reach(client).then(() => request(client))
+    if (options.waits !== true) this.#calls.add(call)
+    try {
+      return await call
+    } catch (error) {
+      throw failure(error, options)
+    } finally {
+      this.#calls.delete(call)
+    }
+  }
+}
+
+/** The errors with which the leader rejects new jobs when it has no capacity for them. */
+const fullErrors: ReadonlySet<string> = new Set(['POLICY_VIOLATION', 'KAFKA_STORAGE_ERROR'])
+const ownErrors: ReadonlySet<string> = new Set(['INVALID_ARGUMENT', 'TOO_MANY_WAITING', 'CLOSED'])
+
+const isUnsupported = (error: unknown): boolean => error instanceof RingMQError && error.code === 'NOT_SUPPORTED'
+
+function failure (error: unknown, { full, opens = false }: CallOptions): unknown {
+  if (!(error instanceof RingMQError) || ownErrors.has(error.code)) return error
+  const { code, message, canRetry } = error
+  if (code === 'UNSUPPORTED_VERSION' && !opens) return new RingMQError('NOT_SUPPORTED', message, { cause: error })
+  if (full?.has(code) === true) {
+    return new RingMQError('QUEUE_FULL', `the brokers accept no more jobs: ${message}`, {
+      canRetry: true,
+      cause: error
+    })
+  }
+  // The port for beanstalkd clients accepts the connection and stays silent.
+  const advice = opens && code === 'TIMEOUT' ? '; `brokers` must name the Kafka port, not the one for jobs' : ''
+  return new RingMQError(canRetry ? 'UNAVAILABLE' : 'STORAGE_FAILED', `the brokers: ${message}${advice}`, {
+    canRetry,
+    cause: error
+  })
+}

@@ -1,0 +1,218 @@
+/**
+ * The arguments of a queue's methods, and their validation. An invalid one throws a RingMQError, `INVALID_ARGUMENT`.
+ */
+import { bufferOf } from '../../base/buffers.ts'
+import { jobBounds, jobDefaults } from '../../domain/job-bounds.ts'
+import { allowedDuration, type Duration, durationMs, optionsProblem, sizeBytes } from '../../client/arguments.ts'
+import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
+import { warnOnce } from '../../client/warnings.ts'
+import type { NewJob } from '../storage/storage.ts'
+
+/** Options for putting a job. */
+export interface PutOptions {
+  /** An integer from 0 to 4294967295; 1024 by default. Jobs with lower values are reserved first. */
+  readonly priority?: number | undefined
+  /** The job cannot be reserved before this time has passed; no delay by default. */
+  readonly delay?: Duration | undefined
+  /**
+   * Time to run: how long a worker may hold the job without touching it; `'60s'` by default. After that, other workers
+   * can reserve the job.
+   */
+  readonly ttr?: Duration | undefined
+  /**
+   * An idempotency key of up to 255 bytes. While the topic has a job with this key, in any state, `put` stores no new
+   * job and returns the id of the existing one.
+   */
+  readonly uniqueId?: string | undefined
+  /**
+   * A fairness key of up to 200 bytes, such as a tenant. Among jobs of equal priority, the key with the fewest running
+   * jobs goes first, so one key's backlog does not hold up the others. `setLimits` can also limit each key.
+   */
+  readonly key?: string | undefined
+  /**
+   * How long the job's result is kept for `waitFor`, at most seven days. By default a completed job is forgotten at
+   * once. The `uniqueId` stays taken for as long as the result is kept, unless the job is cancelled.
+   */
+  readonly keep?: Duration | undefined
+  /**
+   * How long the job may stay buried before it is cancelled, at most a year. By default it waits for a kick for ever.
+   * The root of a flow sets it for all jobs of the flow.
+   */
+  readonly keepFailed?: Duration | undefined
+  /**
+   * An id of up to 255 bytes for jobs of which only the last matters. The job replaces the topic's waiting job with
+   * this id, so `delay` starts again. If a job with the id is running, the new one waits until that has ended.
+   */
+  readonly debounceId?: string | undefined
+}
+
+export const putOptionNames = [
+  'priority',
+  'delay',
+  'ttr',
+  'uniqueId',
+  'key',
+  'keep',
+  'keepFailed',
+  'debounceId'
+] as const satisfies ReadonlyArray<
+  keyof PutOptions
+>
+
+/** A job for `queue.putBatch`. */
+export interface JobToPut extends PutOptions {
+  readonly topic: string
+  /** Text or bytes, at most 16 MiB. Use `JSON.stringify` for an object. */
+  readonly body: string | Uint8Array
+}
+
+/** Ten years. A longer duration is assumed to be a mistake. */
+const durationMsMax = 3650 * 86_400_000
+const topicLengthMax = 200
+const uniqueIdBytesMax = 255
+/** For the options of BullMQ and of the command line. */
+const advice = new Map([
+  ['jobId', 'the idempotency key of a job is its uniqueId'],
+  ['ownId', 'the idempotency key of a job is its uniqueId'],
+  ['tube', 'the library calls a tube a topic'],
+  ['attempts', 'a Task takes retries, and setLimits takes attemptsMax'],
+  ['removeOnComplete', 'a completed job is removed unless it was put with keep'],
+  ['removeOnFail', 'keepFailed says how long a buried job stays'],
+  ['debounce', 'debounceId with a delay keeps the last put'],
+  ['deduplication', 'uniqueId keeps the first put, and debounceId the last'],
+  ['limiter', 'setLimits takes rate and per'],
+  ['max', 'setLimits takes rate and per'],
+  ['duration', 'setLimits takes rate and per']
+])
+
+export function newJob (given: JobToPut): NewJob {
+  const { topic, body, priority, delay, ttr, uniqueId, key, keep, keepFailed, debounceId } = given
+  const bytes = checkedBuffer('body', body)
+  if (bytes.length > jobBounds.bodyBytesMax) {
+    throw invalidArgument('body', `${bytes.length} bytes`, `at most ${jobBounds.bodyBytesMax} bytes`)
+  }
+  warnIfSeconds('ttr', ttr)
+  const job = {
+    topic: checkedTopic(topic),
+    body: bytes,
+    priority: checkedPriority(priority) ?? jobDefaults.priority,
+    delayMs: checkedDuration('delay', delay, 0) ?? 0,
+    ttrMs: checkedDuration('ttr', ttr, 1) ?? jobDefaults.ttrMs,
+    uniqueId: checkedText('uniqueId', uniqueId)
+  }
+  if (key === undefined && keep === undefined && keepFailed === undefined && debounceId === undefined) return job
+  if (debounceId !== undefined && uniqueId !== undefined) {
+    throw new RingMQError(
+      'INVALID_ARGUMENT',
+      'uniqueId keeps the first put and debounceId the last: choose one of them'
+    )
+  }
+  return {
+    ...job,
+    key: checkedText('key', key, jobBounds.keyBytesMax),
+    keepMs: checkedKeep(keep),
+    keepFailedMs: keepFailed === undefined ? undefined : checkedKeepFailed(keepFailed),
+    debounceId: checkedText('debounceId', debounceId, jobBounds.debounceIdBytesMax)
+  }
+}
+
+export function checkedBuffer (name: string, content: unknown): Buffer {
+  if (typeof content === 'string') return Buffer.from(content)
+  if (content instanceof Uint8Array) return bufferOf(content)
+  throw invalidArgument(name, content, 'text or a Uint8Array; JSON.stringify makes text of an object')
+}
+
+function checkedKeep (keep: Duration = 0): number | undefined {
+  const ms = durationMs(keep)
+  if (ms === undefined || ms > jobBounds.keepMsMax) throw invalidDuration('keep', keep, 'up to 7d')
+  // Results are kept for long, so seconds also show as 3600 or 86400.
+  if (ms % 1000 !== 0) warnIfSeconds('keep', keep, Infinity)
+  return ms === 0 ? undefined : ms
+}
+
+function checkedKeepFailed (keepFailed: Duration): number {
+  const ms = durationMs(keepFailed) ?? 0
+  if (ms < 1 || ms > jobBounds.keepFailedMsMax) throw invalidDuration('keepFailed', keepFailed, 'from 1 ms to 365d')
+  if (ms % 1000 !== 0) warnIfSeconds('keepFailed', keepFailed, Infinity)
+  return ms
+}
+
+export const checkedId = (id: unknown): number => checkedCount('id', id, Number.MAX_SAFE_INTEGER)
+
+export function checkedTopic (topic: unknown): string {
+  if (typeof topic === 'string' && topic !== '' && topic.length <= topicLengthMax && topic.isWellFormed()) return topic
+  throw invalidArgument('topic', topic, `a text of 1 to ${topicLengthMax} characters`)
+}
+
+export function checkedText (name: string, text: unknown, bytesMax = uniqueIdBytesMax): string | undefined {
+  if (
+    text === undefined ||
+    (typeof text === 'string' && text !== '' && text.isWellFormed() && Buffer.byteLength(text) <= bytesMax)
+  ) return text
+  throw invalidArgument(name, text, `a text of 1 to ${bytesMax} bytes`)
+}
+
+export function checkedTopics (topics: unknown): readonly string[] {
+  const list = typeof topics === 'string' ? [topics] : topics
+  if (!Array.isArray(list) || list.length === 0 || list.length > 1000) {
+    throw invalidArgument('topics', topics, 'a topic, or a list of 1 to 1000 of them')
+  }
+  return [...new Set(list.map(checkedTopic))].sort()
+}
+
+export function checkedPriority (priority: unknown): number | undefined {
+  if (
+    priority === undefined ||
+    (Number.isInteger(priority) && (priority as number) >= 0 && (priority as number) <= jobBounds.priorityMax)
+  ) return priority as number | undefined
+  throw invalidArgument('priority', priority, `whole numbers from 0 to ${jobBounds.priorityMax}`)
+}
+
+export function checkedDuration (name: string, duration: Duration | undefined, msMin: number): number | undefined {
+  if (duration === undefined) return undefined
+  const ms = durationMs(duration)
+  if (ms === undefined || ms < msMin || ms > durationMsMax) {
+    throw invalidDuration(name, duration, `from ${msMin} ms to 3650d`)
+  }
+  return ms
+}
+
+/** Digits in a text usually come from a `Retry-After` header, in seconds, so the error must not suggest a number. */
+function invalidDuration (name: string, duration: unknown, range: string): RingMQError {
+  return typeof duration === 'string' && /^\d{1,10}$/.test(duration)
+    ? new RingMQError('INVALID_ARGUMENT', `${name}: a text needs a unit, such as '${duration}s' for seconds`)
+    : invalidArgument(name, duration, `${allowedDuration}, ${range}`)
+}
+
+/** Warns once of a bare number that is so small that it was probably meant in seconds. */
+export function warnIfSeconds (name: string, ms: Duration | undefined, usualMsMin = 1000): void {
+  if (typeof ms !== 'number' || ms < 1 || ms >= usualMsMin) return
+  warnOnce(
+    `${name}: ${ms} means milliseconds; write '${ms}s' for seconds, or '${ms}ms' if that is meant`,
+    `bare ${name}`
+  )
+}
+
+/** Returns the `timeout` option of a storage, in milliseconds. */
+export const checkedTimeout = (timeout: Duration | undefined): number =>
+  checkedDuration('timeout', timeout, 1) ?? 10_000
+
+export function checkedCount (name: string, count: unknown, max: number): number {
+  if (Number.isInteger(count) && (count as number) >= 1 && (count as number) <= max) return count as number
+  throw invalidArgument(name, count, `whole numbers from 1 to ${max}`)
+}
+
+export function checkedBytes (bytesMax: unknown): number {
+  const bytes = sizeBytes(bytesMax)
+  if (bytes !== undefined && bytes > 0) return bytes
+  throw invalidArgument('bytesMax', bytesMax, "a number of bytes above 0, or a text such as '1GB'")
+}
+
+/** Rejects unknown options, because a misspelt option would silently have no effect. */
+export function checkOptions (options: object | undefined, names: readonly string[]): void {
+  if (options !== undefined && (typeof options !== 'object' || options === null)) {
+    throw invalidArgument('options', options, `an object with ${names.join(', ')}`)
+  }
+  const problem = optionsProblem(options, names, advice)
+  if (problem !== undefined) throw problem
+}

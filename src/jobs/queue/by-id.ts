@@ -1,0 +1,83 @@
+/** The calls that name a job by its id, and so must first find out in which state it is and who holds it. */
+import { RingMQError } from '../../client/errors/error.ts'
+import { checkedId } from './arguments.ts'
+import type { Job } from '../job.ts'
+import { QueueCore } from './queue-core.ts'
+import { currentHandler } from '../stopping.ts'
+import type { JobStorage, Outcome, SeenJob } from '../storage/storage.ts'
+import type { StoredChild } from '../storage/storage-features.ts'
+
+const deleted: Outcome = { to: 'deleted' }
+const unreserved = 'delayed or ready or buried'
+
+/** Returns the job in its present state, which may take a sweep. */
+export async function findJob (storage: JobStorage, id: number): Promise<SeenJob | undefined> {
+  const job = await storage.find(checkedId(id))
+  if (job === undefined || job.state === 'ready' || job.state === 'buried' || job.remainingMs > 0) return job
+  await storage.sweep([job.topic])
+  return await storage.find(id)
+}
+
+/** Completes the job for its own worker, and cancels it for any other caller. */
+export async function deleteById (core: QueueCore, id: number): Promise<void> {
+  const hold = core.held.byId(id)
+  const handler = currentHandler.getStore()
+  if (handler?.job.id === id) {
+    const { job, owners } = handler
+    const own = owners.find(owner => owner instanceof QueueCore)!
+    // A program may put and work with separate queues. If the token is valid here, they share their jobs.
+    if (own === core || await core.storage.extend(job, job.token)) return await complete(own, id, job)
+  }
+  if (core.held.isTaken(id)) return await complete(core, id, hold?.job)
+  // No status or parent shows how a job without a result has ended. Its token removes it from any storage.
+  if (hold?.hasHandler === true && hold.job.keepsResult !== true && await core.store(hold.job, deleted)) {
+    return hold.onCancelled?.()
+  }
+  const job = await findJob(core.storage, id)
+  if (await move(core, job, deleted)) return
+  const cancellation = job && await core.storage.cancel?.(id).catch((error: RingMQError) => {
+    if (error.code !== 'NOT_SUPPORTED') throw error
+  })
+  if (cancellation !== 'cancelled') throw wrongState(id, cancellation === undefined ? job : undefined, unreserved)
+  core.cancelled(id)
+}
+
+async function complete (core: QueueCore, id: number, held: Job | undefined): Promise<void> {
+  if (held !== undefined && await core.store(held, deleted)) return
+  const job = await findJob(core.storage, id)
+  if (!await move(core, job, { to: 'deleted', isLate: true })) throw wrongState(id, job, unreserved)
+}
+
+export async function kickById (core: QueueCore, id: number): Promise<void> {
+  const job = await findJob(core.storage, id)
+  if (job?.state !== 'ready' && await move(core, job, { to: 'ready', delayMs: 0 })) return
+  throw job?.isBlocked === true ? await blocked(core.storage, id) : wrongState(id, job, 'buried or delayed')
+}
+
+async function move (core: QueueCore, job: SeenJob | undefined, outcome: Outcome): Promise<boolean> {
+  if (job === undefined || job.state === 'reserved' || !await core.storage.finish(job, undefined, outcome)) return false
+  core.changed(job.id)
+  return true
+}
+
+/** @param states  the states in which the call would have moved the job */
+function wrongState (id: number, job: SeenJob | undefined, states: string): RingMQError {
+  const message = job?.state === 'reserved'
+    ? `job ${id} is reserved: only its worker can finish it, with the job that reserve returned instead of the id`
+    : `no job with the id ${id} is ${states}`
+  return new RingMQError('NOT_FOUND', message)
+}
+
+/** Names a buried job that holds up the flow, if there is one. */
+async function blocked (storage: JobStorage, id: number): Promise<RingMQError> {
+  const children = await storage.children?.(id) ?? []
+  const buried = await buriedAmong(storage, children)
+  const cause = children.length > 0 ? 'its children' : 'the running job with its debounceId'
+  const remedy = buried === undefined ? '' : `: kick job ${buried.id} of ${buried.topic}, which is buried`
+  return new RingMQError('NOT_FOUND', `job ${id} waits for ${cause}${remedy}`)
+}
+
+async function buriedAmong (storage: JobStorage, children: StoredChild[]): Promise<StoredChild | undefined> {
+  const child = children.find(({ state }) => state === 'buried' || state === 'failed')
+  return child?.state === 'failed' ? await buriedAmong(storage, await storage.children!(child.id)) : child
+}

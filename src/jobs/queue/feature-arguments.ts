@@ -1,0 +1,163 @@
+/** The arguments of results, flows, limits and schedules, and their validation. */
+import { jobBounds } from '../../domain/job-bounds.ts'
+import { scheduleNameProblem, timingProblem } from '../../base/timing/timing.ts'
+import { type Duration, durationMs, requireObject } from '../../client/arguments.ts'
+import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
+import { errorStack, errorText } from '../../client/errors/error-text.ts'
+import { flattenFlow, type FlowNode } from '../../client/jobs/flow-tree.ts'
+import { type JobScheduleTiming, timingOf } from '../../client/schedule-timing.ts'
+import {
+  checkedBuffer,
+  checkedCount,
+  checkedTopic,
+  checkOptions,
+  type JobToPut,
+  newJob,
+  putOptionNames,
+  warnIfSeconds
+} from './arguments.ts'
+import type { ScheduleChoice } from './queue-options.ts'
+import type { JobStorage } from '../storage/storage.ts'
+import type { ChildFailurePolicy, NewFlowJob, NewSchedule, StoredLimits } from '../storage/storage-features.ts'
+import { withFeature } from './support.ts'
+
+/** A job of a flow below its root. */
+export interface FlowChild extends Omit<JobToPut, 'uniqueId' | 'debounceId'> {
+  /** The jobs that must finish before this one runs; at most 1,000. */
+  readonly children?: readonly FlowChild[] | undefined
+}
+
+/** A tree of jobs for `queue.putFlow`: at most 10,000 jobs, 24 MiB and 100 levels. */
+export interface Flow extends FlowChild, Pick<JobToPut, 'uniqueId'> {
+  /**
+   * The effect of burying a job below the root. With `'fail'`, the default, its ancestors wait and count as
+   * failed until it is kicked. With `'run'`, it has failed for good, and its parent runs without its result.
+   */
+  readonly onChildFailure?: ChildFailurePolicy | undefined
+}
+
+/** The job or flow that a schedule puts at each tick. */
+export interface ScheduledJob extends Omit<Flow, 'delay' | 'uniqueId'> {}
+
+/** The limits of a topic, for all its workers together. An omitted limit does not apply. */
+export interface Limits {
+  /** The most jobs that may be reserved at once. */
+  readonly concurrency?: number | undefined
+  /** The most jobs of one `key` that may be reserved at once. Jobs without a key share one. */
+  readonly keyConcurrency?: number | undefined
+  /** The most jobs that may start in any period of `per`. */
+  readonly rate?: number | undefined
+  /** The period of `rate`, at most a day; `'1s'` by default. */
+  readonly per?: Duration | undefined
+  /** Makes `rate` an average: jobs start at even intervals, and after an idle time this many may start at once. */
+  readonly burst?: number | undefined
+  /** A job that loses its worker or its TTR is buried if it has had this many attempts. */
+  readonly attemptsMax?: number | undefined
+}
+
+const childNames = ['topic', 'body', ...putOptionNames.filter(name => name !== 'debounceId'), 'children']
+const rootNames = [...childNames, 'onChildFailure']
+const scheduledNames = rootNames.filter(name => name !== 'delay' && name !== 'uniqueId')
+const limitNames = ['concurrency', 'keyConcurrency', 'rate', 'burst', 'attemptsMax'] as const
+
+const rejection = (problem: string): RingMQError => new RingMQError('INVALID_ARGUMENT', problem)
+
+/** Returns the jobs with children before their parents. */
+export function newFlow (flow: Flow): { jobs: NewFlowJob[], onChildFailure: ChildFailurePolicy } {
+  const jobs = flattenFlow(flow, { read: readFlowJob, errorOf: rejection })
+  const { onChildFailure = 'fail' } = flow
+  if (onChildFailure !== 'fail' && onChildFailure !== 'run') {
+    throw invalidArgument('onChildFailure', onChildFailure, "'fail' or 'run'")
+  }
+  const { keepFailedMs } = jobs.at(-1)!
+  if (keepFailedMs === undefined) return { jobs, onChildFailure }
+  return { jobs: jobs.map(job => ({ ...job, keepFailedMs: job.keepFailedMs ?? keepFailedMs })), onChildFailure }
+}
+
+function readFlowJob (node: unknown, path: string): FlowNode<NewFlowJob> {
+  const job = node as FlowChild
+  requireObject('a job of a flow', job, "{ topic: 'resize', body: 'cat.png' }")
+  checkOptions(job, path === '' ? rootNames : childNames)
+  const { children = [] } = job
+  if (!Array.isArray(children)) throw invalidArgument('children', children, 'a list of jobs')
+  return { job: newJob(job), children }
+}
+
+export function newSchedule (name: string, job: ScheduledJob, options: JobScheduleTiming): NewSchedule {
+  requireObject('job', job, "{ topic: 'cleanup', body: '' }")
+  checkOptions(job, scheduledNames)
+  const timing = timingOf(options, 'jobs')
+  const problem = timingProblem(timing)
+  if (problem !== undefined) throw rejection(problem)
+  const { jobs, onChildFailure } = newFlow(job)
+  const { topic, body, priority, ttrMs, key, keepMs, keepFailedMs } = jobs.pop()!
+  return {
+    name: checkedScheduleName(name),
+    job: { topic, body, priority, ttrMs, key, keepMs, ...keepFailedMs !== undefined && { keepFailedMs } },
+    ...jobs.length > 0 && { flow: { descendants: jobs, onChildFailure } },
+    timing
+  }
+}
+
+/** Validates the arguments that name a schedule, and returns its topic if that is given. */
+export function chosenTopic (name: string, options: ScheduleChoice): string | undefined {
+  checkedScheduleName(name)
+  checkOptions(options, ['topic'])
+  return options.topic === undefined ? undefined : checkedTopic(options.topic)
+}
+
+function checkedScheduleName (name: unknown): string {
+  if (typeof name !== 'string') throw invalidArgument('name', name, 'a text')
+  const problem = scheduleNameProblem(name)
+  if (problem !== undefined) throw rejection(problem)
+  return name
+}
+
+export function storedLimits (limits: Limits): StoredLimits {
+  requireObject('limits', limits, "{ keyConcurrency: 2, rate: 100, per: '1s' }, or {} for none")
+  checkOptions(limits, [...limitNames, 'per'])
+  const given = limitNames.filter(name => limits[name] !== undefined)
+  const counts = Object.fromEntries(
+    given.map(name => [name, checkedCount(name, limits[name], jobBounds[name === 'attemptsMax' ? name : 'limitMax'])])
+  )
+  const { rate, per, burst = rate } = limits
+  if (rate === undefined) {
+    if (per !== undefined || burst !== undefined) throw rejection('per and burst need a rate')
+    return counts
+  }
+  const perMs = durationMs(per ?? 1000)
+  if (perMs === undefined || perMs < 1 || perMs > jobBounds.ratePeriodMsMax) {
+    throw invalidArgument('per', per, "a duration from 1 ms to '1d'")
+  }
+  warnIfSeconds('per', per)
+  return { ...counts, perMs, burst, ...limits.burst === undefined && { isStrict: true } }
+}
+
+/** Returns the limits in the form that `setLimits` takes. */
+export const limitsOf = ({ perMs, burst, isStrict, ...limits }: StoredLimits): Limits =>
+  perMs === undefined ? limits : { ...limits, per: perMs, ...isStrict !== true && { burst } }
+
+/** @throws RingMQError  INVALID_ARGUMENT; MESSAGE_TOO_LARGE */
+export function checkedContent (name: 'result' | 'progress', content: string | Uint8Array): Buffer {
+  const bytes = checkedBuffer(name, content)
+  const bytesMax = name === 'result' ? jobBounds.resultBytesMax : jobBounds.progressBytesMax
+  if (name === 'progress' && bytes.length === 0) throw invalidArgument(name, content, 'at least one byte')
+  if (bytes.length <= bytesMax) return bytes
+  throw new RingMQError(
+    'MESSAGE_TOO_LARGE',
+    `the ${name} has ${bytes.length} bytes, and the limit is ${bytesMax}: store it elsewhere, and pass a reference`
+  )
+}
+
+/** @throws RingMQError  NOT_SUPPORTED; INVALID_ARGUMENT; MESSAGE_TOO_LARGE */
+export function checkedProgress (storage: JobStorage, progress: string | Uint8Array): Buffer {
+  withFeature(storage, 'results')
+  return checkedContent('progress', progress)
+}
+
+/** Returns what a storage keeps of an error. */
+export function failureOf (thrown: unknown): { readonly error?: string, readonly stack?: string } {
+  const error = thrown === undefined ? '' : errorText(thrown, jobBounds.errorBytesMax).toWellFormed()
+  const stack = errorStack(thrown, jobBounds.stackBytesMax).toWellFormed()
+  return error === '' ? {} : stack === '' ? { error } : { error, stack }
+}

@@ -1,0 +1,135 @@
+/** The work in flight of a queue, which a stop waits for: the jobs that its workers hold, and the running handlers. */
+import { systemClock } from '../../base/clock.ts'
+import { startTimer } from '../../client/timers.ts'
+import type { Job } from '../job.ts'
+import type { Outcome } from '../storage/storage.ts'
+
+export interface Hold {
+  readonly job: Job
+  /** When the reservation ends, by the monotonic clock. */
+  deadlineMs: number
+  /** Whether a task's handler is working on the job. If so, the task watches the deadline and ends the hold. */
+  hasHandler: boolean
+  /** Whether the program works on the job itself. A job that was just claimed may still be on its way to a handler. */
+  isTaken: boolean
+  /** The last outcome that the worker requested. It stays valid if the storage does not respond. */
+  outcome: Outcome | undefined
+  /** Tells the handler that the job was cancelled. */
+  onCancelled: (() => void) | undefined
+}
+
+const cleanAtMin = 1000
+const lapsedMax = 10_000
+
+export class HeldJobs {
+  /** The holds by job id. A new reservation replaces an earlier one, which has expired. */
+  readonly #holds = new Map<number, Hold>()
+  /** The ids of taken jobs whose reservations have ended without an outcome. Their workers may still complete them. */
+  readonly #lapsed = new Set<number>()
+  /** The number of running handlers. A handler may keep running after it has finished its job. */
+  #handlers = 0
+  /** Expired holds are removed when the map reaches this size. They come from workers that never finish their jobs. */
+  #cleanAt = cleanAtMin
+  #whenIdle: PromiseWithResolvers<void> | undefined
+
+  get isIdle (): boolean {
+    return this.#holds.size === 0 && this.#handlers === 0
+  }
+
+  /** Records that a job was reserved or touched just now. */
+  hold (job: Job): Hold {
+    const deadlineMs = systemClock.monotonicMs() + job.ttrMs
+    const hold = this.of(job) ??
+      { job, deadlineMs, hasHandler: false, isTaken: false, outcome: undefined, onCancelled: undefined }
+    hold.deadlineMs = deadlineMs
+    this.#holds.set(job.id, hold)
+    this.#lapsed.delete(job.id)
+    if (this.#holds.size >= this.#cleanAt) {
+      this.#clean()
+      this.#cleanAt = Math.max(cleanAtMin, 2 * this.#holds.size)
+    }
+    return hold
+  }
+
+  /** Records that the program has reserved or touched the job without a task. */
+  take (job: Job): void {
+    const hold = this.of(job)
+    if (hold?.hasHandler === false) hold.isTaken = true
+  }
+
+  of (job: Job): Hold | undefined {
+    const hold = this.#holds.get(job.id)
+    return hold?.job.token === job.token ? hold : undefined
+  }
+
+  byId (id: number): Hold | undefined {
+    return this.#holds.get(id)
+  }
+
+  all (): Hold[] {
+    return [...this.#holds.values()]
+  }
+
+  /** Returns the topics of the reservations that have not expired. */
+  topics (): string[] {
+    const now = systemClock.monotonicMs()
+    return [...new Set(this.all().filter(({ deadlineMs }) => deadlineMs > now).map(({ job }) => job.topic))]
+  }
+
+  /** Whether the program works on the job itself, even if too late. Releasing or burying a job ends that work. */
+  isTaken (id: number): boolean {
+    const hold = this.#holds.get(id)
+    return hold === undefined ? this.#lapsed.has(id) : hold.isTaken && (hold.outcome?.to ?? 'deleted') === 'deleted'
+  }
+
+  /** Drops a job whose reservation has turned out to be over. */
+  lapse (job: Job): void {
+    if (this.of(job) === undefined) return
+    const isTaken = this.isTaken(job.id)
+    this.drop(job)
+    if (isTaken) this.#lapsed.add(job.id)
+    if (this.#lapsed.size > lapsedMax) this.#lapsed.delete(this.#lapsed.values().next().value!)
+  }
+
+  drop (job: Job): void {
+    this.#lapsed.delete(job.id)
+    if (this.of(job) !== undefined) this.#holds.delete(job.id)
+    if (this.isIdle) this.#wake()
+  }
+
+  /** Must be followed by {@link endHandler}. */
+  beginHandler (job: Job, onCancelled: () => void): Hold {
+    this.#handlers++
+    const hold = this.hold(job)
+    hold.hasHandler = true
+    hold.onCancelled = onCancelled
+    return hold
+  }
+
+  endHandler (job: Job): void {
+    this.#handlers--
+    this.drop(job)
+  }
+
+  /** Resolves when no handler runs, and every job is finished or has expired. */
+  async idle (): Promise<void> {
+    // A touch may have moved the last deadline by the time the timer fires.
+    for (this.#clean(); !this.isIdle; this.#clean()) {
+      const lastMs = this.all().reduce((last, hold) => hold.hasHandler ? last : Math.max(last, hold.deadlineMs), 0)
+      const leftMs = Math.ceil(lastMs - systemClock.monotonicMs())
+      const cancel = lastMs === 0 ? undefined : startTimer(leftMs, () => this.#wake())
+      await (this.#whenIdle ??= Promise.withResolvers()).promise
+      cancel?.()
+    }
+  }
+
+  #wake (): void {
+    this.#whenIdle?.resolve()
+    this.#whenIdle = undefined
+  }
+
+  #clean (): void {
+    const now = systemClock.monotonicMs()
+    for (const hold of this.#holds.values()) if (!hold.hasHandler && hold.deadlineMs <= now) this.lapse(hold.job)
+  }
+}

@@ -1,0 +1,257 @@
+/**
+ * The state that a queue shares with its tasks: its storage, the jobs that it holds and its calls in flight, from the
+ * start to the stop. It takes arguments that have been validated.
+ */
+import { unlessAborted } from '../../client/arguments.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import { Lifecycle } from '../../client/lifecycle.ts'
+import { hasTracer, putInSpan } from '../../client/tracing/spans.ts'
+import { HeldJobs } from './held-jobs.ts'
+import type { Job } from '../job.ts'
+import { ReleaseCounts } from '../tasks/release-counts.ts'
+import { StatusPolls } from '../storage/status-polls.ts'
+import { StatusWaiters } from './status-waiters.ts'
+import { giveBackMsMax, givenBack, reactMsMax, within } from '../stopping.ts'
+import type { JobStorage, NewJob, Outcome } from '../storage/storage.ts'
+import { StorageCalls } from './storage-calls.ts'
+import { checkSupport, type Features, withFeature } from './support.ts'
+import { BusySweeps } from './sweeps.ts'
+import { WaitingWorkers, type WaitOptions } from './waiting-workers.ts'
+
+/** Queues cannot share a storage: stopping one queue would close the connection or file for the others. */
+const storagesInUse = new WeakSet<JobStorage>()
+
+export class QueueCore {
+  readonly storage: JobStorage
+  readonly held = new HeldJobs()
+  readonly releases = new ReleaseCounts()
+  readonly workers: WaitingWorkers
+  readonly waiters: StatusWaiters
+  /** Tells running handlers of cancellations. It is apart from the waiters' polls, which may be slow. */
+  readonly cancellations: StatusPolls | undefined
+  /** Whether the first call opens the storage, instead of failing with `NOT_STARTED`. */
+  startsOnDemand = false
+  /** Whether this queue has set limits or debounced a job, so that the end of any reservation may admit another. */
+  holdsJobsBack = false
+  readonly #calls = new StorageCalls()
+  readonly #draining = new AbortController()
+  readonly #cutting = new AbortController()
+  readonly #lifecycle = new Lifecycle({ drain: () => this.#drain(), release: () => this.#release() })
+  /** Set when the stop has ended its work in flight: the storage gets no further calls. */
+  #isClosed = false
+  #started: Promise<void> | undefined
+  #isStarted = false
+
+  constructor (storage: JobStorage) {
+    this.storage = storage
+    const sweeps = new BusySweeps(storage, this.held, this.draining)
+    const hold = (job: Job): void => {
+      this.held.hold(job)
+      sweeps.start()
+    }
+    this.workers = new WaitingWorkers(storage, hold, job => this.#releaseJob(job))
+    this.waiters = new StatusWaiters(storage)
+    this.cancellations = storage.cancel && new StatusPolls(storage)
+  }
+
+  /** Aborted when no more jobs may be reserved. */
+  get draining (): AbortSignal {
+    return this.#draining.signal
+  }
+
+  /** Aborted when the timeout of a stop expires. */
+  get cut (): AbortSignal {
+    return this.#cutting.signal
+  }
+
+  get isStopped (): boolean {
+    return this.#lifecycle.state !== 'running'
+  }
+
+  /** Whether a call must wait for {@link start}. */
+  get mustStart (): boolean {
+    return this.startsOnDemand && !this.#isStarted
+  }
+
+  start (): Promise<void> {
+    this.#checkNotStopped()
+    return (this.#started ??= this.#open().catch(error => {
+      this.#started = undefined
+      throw error
+    }))
+  }
+
+  async stop (timeoutMs: number): Promise<void> {
+    await this.#lifecycle.close(timeoutMs)
+  }
+
+  /** Ends all reserving, and resolves when the workers have finished their jobs. Other calls continue to work. */
+  async stopWorkers (): Promise<void> {
+    this.#draining.abort()
+    await this.workers.endAll()
+    await this.held.idle()
+  }
+
+  /** Makes a request of the storage, which a stop waits for. */
+  async call<T> (request: (storage: JobStorage) => Promise<T>, bytes = 0): Promise<T> {
+    this.checkAccepting()
+    const send = (): Promise<T> => request(this.storage)
+    return await this.#calls.run(this.mustStart ? () => this.start().then(send) : send, bytes)
+  }
+
+  /** Makes a request that needs an optional feature. @throws RingMQError  NOT_SUPPORTED */
+  use<Name extends keyof Features, T> (feature: Name, request: (storage: Features[Name]) => Promise<T>): Promise<T> {
+    return this.call(storage => request(withFeature(storage, feature)))
+  }
+
+  /** Makes a request that stores these jobs, now or at each tick of a schedule. */
+  async admit<T> (jobs: ReadonlyArray<Omit<NewJob, 'delayMs'>>, request: () => Promise<T>): Promise<T> {
+    let bytes = 0
+    for (const job of jobs) {
+      checkSupport(this.storage, job)
+      bytes += job.body.length
+      if (job.debounceId !== undefined) this.holdsJobsBack = true
+    }
+    const response = await this.call(request, bytes)
+    this.workers.wake()
+    return response
+  }
+
+  /** Puts jobs, with the context of a new span if the program is traced. */
+  put<J extends NewJob, T> (jobs: readonly J[], request: (jobs: readonly J[]) => Promise<T>): Promise<T> {
+    if (!hasTracer()) return this.admit(jobs, () => request(jobs))
+    return putInSpan(jobs, trace => this.admit(jobs, () => request(jobs.map(job => ({ ...job, trace })))))
+  }
+
+  async reserve (topics: readonly string[], count: number, options: WaitOptions): Promise<Job[]> {
+    if (this.draining.aborted) throw new RingMQError('CLOSED', 'the queue was stopped')
+    this.#checkOpen()
+    if (this.mustStart) await this.start()
+    return this.draining.aborted ? [] : await this.workers.wait(topics, count, options)
+  }
+
+  /** @throws RingMQError  NOT_RESERVED */
+  async touch (job: Job, progress: Buffer | undefined): Promise<void> {
+    const before = this.held.of(job)
+    if (!await this.call(storage => storage.extend(job, job.token, progress))) throw this.#lost(job)
+    // The job may have been finished while this call waited.
+    if (this.held.of(job) === before) this.held.hold(job)
+  }
+
+  /** @throws RingMQError  NOT_RESERVED */
+  async finish (job: Job, outcome: Outcome): Promise<void> {
+    if (!await this.call(() => this.store(job, outcome))) throw this.#lost(job)
+  }
+
+  /** Ends a reservation, within a {@link call}. Returns false if it had already ended. */
+  async store (job: Job, outcome: Outcome): Promise<boolean> {
+    const hold = this.held.of(job)
+    if (hold !== undefined) hold.outcome = outcome
+    const isDone = await this.storage.finish(job, job.token, outcome)
+    this.held.drop(job)
+    // The end of a child may unblock its parent.
+    if (outcome.to === 'ready' || job.keepsResult === true || this.holdsJobsBack) this.workers.wake()
+    if (outcome.to !== 'ready') this.releases.forget(job.id)
+    this.waiters.wake(job.id)
+    return isDone
+  }
+
+  /** Tells this queue's workers and waiters at once that it has changed a job. */
+  changed (id: number): void {
+    this.workers.wake()
+    this.waiters.wake(id)
+  }
+
+  /** Like {@link changed}, and also ends the job's handler if it runs here. */
+  cancelled (id: number): void {
+    const hold = this.held.byId(id)
+    hold?.onCancelled?.()
+    if (hold !== undefined) this.held.drop(hold.job)
+    this.changed(id)
+  }
+
+  /** During a stop, calls are accepted for as long as workers have jobs, because they may be part of that work. */
+  checkAccepting (): void {
+    if (this.#isClosed || this.held.isIdle) this.#checkOpen()
+  }
+
+  /** Releases a job that has no worker any more. If that fails, the job becomes ready again after its TTR. */
+  #releaseJob (job: Job, outcome = givenBack): void {
+    this.finish(job, outcome).catch(() => this.held.drop(job))
+  }
+
+  #lost (job: Job): RingMQError {
+    this.held.lapse(job)
+    return new RingMQError(
+      'NOT_RESERVED',
+      `job ${job.id} is no longer reserved: it was cancelled or finished already, or its TTR of ${job.ttrMs} ms expired`
+    )
+  }
+
+  async #open (): Promise<void> {
+    if (storagesInUse.has(this.storage)) {
+      throw new RingMQError('INVALID_ARGUMENT', 'another queue uses this storage: create a new one for each queue')
+    }
+    storagesInUse.add(this.storage)
+    try {
+      await this.storage.open()
+    } catch (error) {
+      storagesInUse.delete(this.storage)
+      throw error
+    }
+    this.#isStarted = true
+    // The queue was stopped while the storage was opening, and the stop did not wait.
+    if (this.#isClosed) await this.#closeStorage()
+  }
+
+  #checkOpen (): void {
+    this.#checkNotStopped()
+    if (!this.#isStarted && !this.startsOnDemand) {
+      throw new RingMQError('NOT_STARTED', 'the queue is not started: await queue.start() first')
+    }
+  }
+
+  #checkNotStopped (): void {
+    if (this.isStopped) throw new RingMQError('CLOSED', 'the queue was stopped')
+  }
+
+  async #drain (): Promise<void> {
+    const ending = this.stopWorkers()
+    await this.#started?.catch(() => {})
+    await ending
+    do await Promise.all([this.held.idle(), this.#calls.idle()])
+    while (!this.held.isIdle || !this.#calls.isIdle)
+  }
+
+  async #release (): Promise<void> {
+    this.#cutting.abort(new RingMQError('CLOSED', 'the queue is stopping'))
+    if (!this.held.isIdle) {
+      await within(reactMsMax, this.held.idle())
+      // A job that was reserved without a task stays reserved, because its worker may continue, even in another
+      // process.
+      for (const { job, hasHandler, outcome } of this.held.all()) {
+        if (hasHandler || outcome !== undefined) this.#releaseJob(job, outcome)
+      }
+    }
+    // A claim that is still in flight may return jobs, which are released too.
+    await within(giveBackMsMax, this.workers.endAll().then(async () => await this.#calls.idle()))
+    this.#isClosed = true
+    this.waiters.close(this.cut.reason)
+    for (const { job } of this.held.all()) this.held.drop(job)
+    this.#calls.abandon(
+      new RingMQError('CLOSED', 'the queue stopped with the call in flight: it may have had its effect')
+    )
+    if (!this.#isStarted) return
+    const { expired } = this.#lifecycle
+    const closing = this.#closeStorage()
+    closing.catch(() => {})
+    await unlessAborted(expired, async () => await closing).catch(async error => {
+      if (!expired.aborted) throw error
+      await within(reactMsMax, closing)
+    })
+  }
+
+  async #closeStorage (): Promise<void> {
+    await this.storage.close().finally(() => storagesInUse.delete(this.storage))
+  }
+}

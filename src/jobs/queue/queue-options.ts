@@ -1,0 +1,64 @@
+/** The options of a queue and of its methods. */
+import type { Duration } from '../../client/arguments.ts'
+import type { JobState, JobStorage } from '../storage/storage.ts'
+
+/** Options of `new JobQueue()`. */
+export interface JobQueueOptions {
+  /** Where the jobs are stored; in this process's memory by default. A storage belongs to one queue. */
+  readonly storage?: JobStorage | undefined
+}
+
+/** Options of `queue.reserve`. */
+export interface ReserveOptions {
+  /** How long to wait for a job. By default there is no limit; with 0, the call does not wait. */
+  readonly timeout?: Duration | undefined
+  /** Ends the wait. A job that comes at the same moment is still returned. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** Options of `queue.release`. */
+export interface ReleaseOptions {
+  /** The job's new priority. By default the job keeps its current one. */
+  readonly priority?: number | undefined
+  /** The job cannot be reserved again before this time has passed; no delay by default. */
+  readonly delay?: Duration | undefined
+  /**
+   * Refunds the attempt, so that the release does not count as a failure. The default is true after the timeout of a
+   * stop, and when a task's handler releases its job. Handlers still see such attempts in `job.attempts`.
+   */
+  readonly postpone?: boolean | undefined
+  /** Why the attempt has failed: a text or an Error. The job keeps it as its `lastError` and `stack`. */
+  readonly error?: unknown
+}
+
+/** Options of `queue.touch`. */
+export interface TouchOptions {
+  /** Text or bytes of up to 1 KiB, which `status` and `waitFor` show until the reservation ends. */
+  readonly progress?: string | Uint8Array | undefined
+}
+
+/** Options of `queue.stop` and `task.stop`. */
+export interface StopOptions {
+  /** How long workers may take to finish their jobs. The default is `'10s'` for a queue, and no limit for a task. */
+  readonly timeout?: Duration | undefined
+}
+
+/** Names a job by its idempotency key. */
+export interface UniqueJob {
+  readonly topic: string
+  readonly uniqueId: string
+}
+
+/** Options of `queue.search`. */
+export interface SearchOptions {
+  /** Only jobs in this state match. Blocked jobs count as delayed. */
+  readonly state?: JobState | undefined
+  /** The most jobs to return: 100 by default, and at most 1,000. */
+  readonly limit?: number | undefined
+}
+
+/** Options of the methods that name a schedule. */
+export interface ScheduleChoice {
+  /** The topic of the schedule's job. It is needed if several topics have a schedule with this name. */
+  readonly topic?: string | undefined
+}

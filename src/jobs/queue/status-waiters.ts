@@ -1,0 +1,149 @@
+/**
+ * The calls that wait until a job is no longer pending. Each one reads the status before it waits, so it cannot miss a
+ * job that has finished earlier. A storage that cannot wait is polled, and at once when this queue finishes the job.
+ */
+import { systemClock } from '../../base/clock.ts'
+import { startDeadline } from '../../client/deadlines.ts'
+import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
+import { sleep, startTimer } from '../../client/timers.ts'
+import { checkedDuration, checkedId, checkOptions } from './arguments.ts'
+import type { WaitForOptions } from '../job-status.ts'
+import { pollMs, StatusPolls, type StatusWatcher } from '../storage/status-polls.ts'
+import type { JobStorage } from '../storage/storage.ts'
+import type { StoredStatus } from '../storage/storage-features.ts'
+import { withFeature } from './support.ts'
+
+const waitersMax = 10_000
+/** A storage that can wait retries a read through a long outage, so the read at a timeout has a limit of its own. */
+const lastReadMsMax = 3000
+
+class Waiter implements StatusWatcher {
+  readonly id: number
+  readonly result = Promise.withResolvers<StoredStatus>()
+  /** After its timeout, a waiter takes the next status or error that it gets. */
+  state: 'waiting' | 'expired' | 'left' = 'waiting'
+  readonly #onProgress: WaitForOptions['onProgress']
+  #shown: Buffer | undefined
+
+  constructor (id: number, onProgress: WaitForOptions['onProgress']) {
+    this.id = id
+    this.#onProgress = onProgress
+  }
+
+  onStatus (status: StoredStatus): void {
+    const { state, progress } = status
+    try {
+      if (progress !== undefined && this.#shown?.equals(progress) !== true) this.#onProgress?.(this.#shown = progress)
+    } catch (error) {
+      return this.fail(error)
+    }
+    if (state === 'pending' && this.state === 'waiting') return
+    this.state = 'left'
+    this.result.resolve(status)
+  }
+
+  onError (error: RingMQError): void {
+    if (this.state !== 'waiting' || error.canRetry !== true) this.fail(error)
+  }
+
+  fail (reason: unknown): void {
+    this.state = 'left'
+    this.result.reject(reason)
+  }
+}
+
+/** The reason is explicit, because each abort would otherwise create an error with a stack trace. */
+const ended = 'the wait has ended'
+
+export class StatusWaiters {
+  readonly #storage: JobStorage
+  readonly #byJob = new Map<number, Set<Waiter>>()
+  readonly #polls: StatusPolls
+  #count = 0
+  #isClosed = false
+
+  constructor (storage: JobStorage) {
+    this.#storage = storage
+    this.#polls = new StatusPolls(storage)
+  }
+
+  /** @throws RingMQError  TOO_MANY_WAITING; CLOSED; the signal's reason; an error of the storage that persists */
+  async wait (id: number, options: WaitForOptions): Promise<StoredStatus> {
+    checkOptions(options, ['timeout', 'signal', 'onProgress'])
+    checkedId(id)
+    const timeoutMs = checkedDuration('timeout', options.timeout, 0) ?? Infinity
+    const { onProgress, signal } = options
+    if (onProgress !== undefined && typeof onProgress !== 'function') {
+      throw invalidArgument('onProgress', onProgress, 'a function')
+    }
+    if (this.#count >= waitersMax) {
+      throw new RingMQError('TOO_MANY_WAITING', `${waitersMax} calls of waitFor are already waiting`, {
+        canRetry: true
+      })
+    }
+    signal?.throwIfAborted()
+    withFeature(this.#storage, 'results')
+    const waiter = new Waiter(id, onProgress)
+    if (timeoutMs === 0) waiter.state = 'expired'
+    const waiters = this.#byJob.get(id) ?? new Set()
+    this.#byJob.set(id, waiters.add(waiter))
+    this.#count++
+    const waiting = this.#storage.canWait === true && onProgress === undefined ? new AbortController() : undefined
+    const abort = (): void => {
+      waiter.fail(signal!.reason)
+      waiting?.abort(ended)
+    }
+    signal?.addEventListener('abort', abort)
+    let cancelTimeout = startTimer(timeoutMs, () => {
+      waiter.state = 'expired'
+      if (waiting === undefined) return this.#polls.refresh(waiter)
+      waiting.abort(ended)
+      if (timeoutMs === 0) return
+      cancelTimeout = startDeadline(systemClock.monotonicMs() + lastReadMsMax, () => {
+        const message = `the wait for job ${id} has timed out, and the storage does not respond`
+        waiter.fail(new RingMQError('UNAVAILABLE', message, { canRetry: true }))
+      })
+    })
+    if (waiting === undefined) {
+      this.#polls.add(waiter)
+      this.#polls.refresh(waiter)
+    } else {
+      this.#watch(waiter, waiting.signal).catch(error => waiter.fail(error))
+    }
+    try {
+      return await waiter.result.promise
+    } finally {
+      cancelTimeout()
+      signal?.removeEventListener('abort', abort)
+      if (this.#isClosed) waiting?.abort(ended)
+      this.#polls.remove(waiter)
+      this.#count--
+      if (waiters.delete(waiter) && waiters.size === 0) this.#byJob.delete(id)
+    }
+  }
+
+  /** Reads the job's status again, because this queue has changed the job. */
+  wake (id: number): void {
+    if (this.#count === 0 || this.#storage.canWait === true) return
+    for (const waiter of this.#byJob.get(id) ?? []) this.#polls.refresh(waiter)
+  }
+
+  /** Rejects all waits with this error. */
+  close (error: unknown): void {
+    this.#isClosed = true
+    for (const waiters of this.#byJob.values()) for (const waiter of waiters) waiter.fail(error)
+  }
+
+  async #watch (waiter: Waiter, signal: AbortSignal): Promise<void> {
+    while (waiter.state !== 'left') {
+      const startedMs = systemClock.monotonicMs()
+      const waiting = waiter.state === 'waiting' ? signal : undefined
+      await this.#storage.status!(waiter.id, waiting).then(status => {
+        // An aborted wait says `pending` even in an outage, so only another read can tell.
+        if (waiting?.aborted !== true || status.state !== 'pending') waiter.onStatus(status)
+      }, error => waiter.onError(error))
+      // The time of the call counts as a pause, so a storage that has waited is asked again at once.
+      if (waiter.state === 'waiting') await sleep(Math.max(0, startedMs + pollMs - systemClock.monotonicMs()), signal)
+    }
+  }
+}

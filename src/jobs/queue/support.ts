@@ -1,0 +1,40 @@
+/** Checks that a storage has an optional feature, because it would ignore the feature's options silently. */
+import { RingMQError } from '../../client/errors/error.ts'
+import type { JobStorage, NewJob } from '../storage/storage.ts'
+import type { ControlStorage, ScheduleControlStorage } from '../storage/storage-control.ts'
+import type { FlowStorage, LimitStorage, ResultStorage, ScheduleStorage } from '../storage/storage-features.ts'
+
+export interface Features {
+  readonly results: ResultStorage
+  readonly flows: FlowStorage
+  readonly limits: LimitStorage
+  readonly schedules: ScheduleStorage
+  readonly control: ControlStorage
+  readonly scheduleControl: ScheduleControlStorage
+}
+
+const features = {
+  results: { method: 'status', name: 'results and progress' },
+  flows: { method: 'putFlow', name: 'flows' },
+  limits: { method: 'setLimits', name: 'keys and limits' },
+  schedules: { method: 'setSchedule', name: 'schedules' },
+  control: { method: 'cancel', name: 'control of jobs (add, cancel, findId, pause, search, debounceId, keepFailed)' },
+  scheduleControl: { method: 'findSchedule', name: 'control of schedules, or scheduled flows' }
+} as const
+
+/** @throws RingMQError  NOT_SUPPORTED */
+export function withFeature<Name extends keyof Features> (storage: JobStorage, feature: Name): Features[Name] {
+  const { method, name } = features[feature]
+  if (storage[method] !== undefined) return storage as unknown as Features[Name]
+  throw new RingMQError(
+    'NOT_SUPPORTED',
+    `the queue's storage does not support ${name}; BrokerStorage, SQLiteStorage and MemoryStorage do`
+  )
+}
+
+/** @throws RingMQError  NOT_SUPPORTED */
+export function checkSupport (storage: JobStorage, { key, keepMs, keepFailedMs, debounceId }: Partial<NewJob>): void {
+  if ((keepFailedMs ?? debounceId) !== undefined) withFeature(storage, 'control')
+  if (key !== undefined) withFeature(storage, 'limits')
+  if (keepMs !== undefined) withFeature(storage, 'results')
+}

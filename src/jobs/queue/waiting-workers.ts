@@ -1,0 +1,275 @@
+/**
+ * The workers that wait for a job. They are grouped into lines, and each line claims jobs for all its workers at once.
+ *
+ * ```
+ *  storage              lines               a line claims
+ *  most storages        one                 in rounds; between rounds it sleeps until a job may be due, or until
+ *                                           the next poll for jobs from other processes
+ *  with waiting claims  one for each list   continuously; a worker that joins or leaves ends the claim, and the
+ *  (brokers)            of topics           next claim is for the current workers
+ * ```
+ *
+ * If a wait ends while its claim is in flight, the worker still gets the response, including any job. After an abort or
+ * a stop it waits only briefly for that response, and jobs that arrive later are released.
+ *
+ * A waiting claim that is ended returns no jobs even if the storage is silent. After a timeout, only a claim that does
+ * not wait can therefore tell the worker that there is no job.
+ */
+import { cryptoRandom, uuidHex } from '../../base/prng.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import { EventLoopTurns } from '../../client/consumer/event-loop-turns.ts'
+import { startTimer } from '../../client/timers.ts'
+import type { Job } from '../job.ts'
+import { reactMsMax } from '../stopping.ts'
+import type { JobStorage } from '../storage/storage.ts'
+import { noteSweepFailure } from './sweeps.ts'
+
+export interface WaitOptions {
+  readonly timeoutMs?: number | undefined
+  readonly signal?: AbortSignal | undefined
+  /** Whether an aborted wait awaits its claim in flight, so that no job is reserved for the caller after it returns. */
+  readonly awaitsClaim?: boolean
+}
+
+interface Worker {
+  readonly topics: readonly string[]
+  /** Workers in the same group want the same topics, so one claim serves them all. */
+  readonly group: string
+  /** The maximum number of jobs that the worker takes. */
+  readonly count: number
+  readonly resolve: (jobs: Job[]) => void
+  readonly reject: (reason: unknown) => void
+  /** Whether the timeout has expired. */
+  isExpired: boolean
+  /** Whether the timeout is 0. */
+  readonly isImmediate: boolean
+  /** Set after an abort or a stop: ends the wait. */
+  end: (() => void) | undefined
+  /**
+   * Whether the worker awaits a claim. Initially true, so that each call claims at least once, however short its
+   * timeout.
+   */
+  isRequested: boolean
+  /** Set after an abort or a stop: cancels the timer that ends the wait without a response. */
+  cancelLeaving: (() => void) | undefined
+}
+
+interface Line {
+  readonly name: string
+  readonly workers: Set<Worker>
+  cancelTimer: (() => void) | undefined
+  inFlight: Promise<void> | undefined
+  mustRetry: boolean
+  /** Ends the line's waiting claim. */
+  waking: AbortController | undefined
+}
+
+const workersMax = 10_000
+const claimJobsMax = 1000
+/** The interval for polling jobs that other processes have put. */
+const pollMs = 200
+/** The abort reason for a claim. Without an explicit reason, each abort would create an error with a stack trace. */
+const changed = 'the waiting workers have changed'
+
+export class WaitingWorkers {
+  readonly #storage: JobStorage
+  readonly #onReserved: (job: Job) => void
+  /** Gets each reserved job whose worker has left. */
+  readonly #release: (job: Job) => void
+  readonly #lines = new Map<string, Line>()
+  readonly #turns = new EventLoopTurns()
+  #count = 0
+  readonly #instanceId = uuidHex(cryptoRandom)
+  #claims = 0
+
+  constructor (storage: JobStorage, onReserved: (job: Job) => void, release: (job: Job) => void) {
+    this.#storage = storage
+    this.#onReserved = onReserved
+    this.#release = release
+  }
+
+  /**
+   * Resolves as soon as there are jobs, or with no jobs when the timeout expires.
+   *
+   * @param topics  sorted, without duplicates
+   * @param count   the maximum number of jobs
+   * @throws RingMQError  TOO_MANY_WAITING; the signal's reason; any error of the storage
+   */
+  async wait (topics: readonly string[], count: number, options: WaitOptions): Promise<Job[]> {
+    const { timeoutMs, signal, awaitsClaim = false } = options
+    signal?.throwIfAborted()
+    if (this.#count >= workersMax) {
+      throw new RingMQError('TOO_MANY_WAITING', `${workersMax} calls of reserve are already waiting`, {
+        canRetry: true
+      })
+    }
+    const { promise, resolve, reject } = Promise.withResolvers<Job[]>()
+    const group = JSON.stringify(topics)
+    const canWait = this.#storage.canWait === true
+    const worker: Worker = {
+      topics,
+      group,
+      count,
+      resolve,
+      reject,
+      isExpired: canWait && timeoutMs === 0,
+      isImmediate: timeoutMs === 0,
+      end: undefined,
+      isRequested: true,
+      cancelLeaving: undefined
+    }
+    const line = this.#lineOf(group)
+    line.workers.add(worker)
+    this.#count++
+    const expire = (): void => {
+      worker.isExpired = true
+      if (canWait) line.waking?.abort(changed)
+      else if (!worker.isRequested) this.#remove(line, worker, () => resolve([]))
+    }
+    const cancelTimeout = timeoutMs === undefined ? undefined : startTimer(timeoutMs, expire)
+    const fail = (): void => reject(signal!.reason)
+    const abort = (): void => awaitsClaim ? this.#end(line, worker, fail) : this.#leave(line, worker, fail)
+    signal?.addEventListener('abort', abort, { once: true })
+    this.#wake(line)
+    try {
+      return await promise
+    } finally {
+      cancelTimeout?.()
+      signal?.removeEventListener('abort', abort)
+    }
+  }
+
+  /** Claims again, because a job may be ready now or due sooner than expected. */
+  wake (): void {
+    // A storage with waiting claims responds by itself when a job becomes ready.
+    if (this.#storage.canWait !== true) { for (const line of this.#lines.values()) this.#wake(line) }
+  }
+
+  /** Ends all waits, and resolves when no claim is in flight any more. */
+  async endAll (): Promise<void> {
+    const lines = [...this.#lines.values()]
+    for (const line of lines) for (const worker of line.workers) this.#leave(line, worker, () => worker.resolve([]))
+    await Promise.all(lines.map(async line => await line.inFlight))
+  }
+
+  #lineOf (group: string): Line {
+    const name = this.#storage.canWait === true ? group : ''
+    let line = this.#lines.get(name)
+    if (line === undefined) {
+      this.#lines.set(
+        name,
+        line = {
+          name,
+          workers: new Set(),
+          cancelTimer: undefined,
+          inFlight: undefined,
+          mustRetry: false,
+          waking: undefined
+        }
+      )
+    }
+    return line
+  }
+
+  #wake (line: Line): void {
+    line.mustRetry = true
+    line.waking?.abort(changed)
+    if (line.workers.size > 0) line.inFlight ??= this.#request(line)
+  }
+
+  #end (line: Line, worker: Worker, end: () => void): void {
+    worker.end ??= end
+    if (worker.isRequested) line.waking?.abort(changed)
+    else this.#remove(line, worker, worker.end)
+  }
+
+  #leave (line: Line, worker: Worker, end: () => void): void {
+    if (!line.workers.has(worker)) return
+    worker.cancelLeaving ??= startTimer(reactMsMax, () => this.#remove(line, worker, worker.end!))
+    this.#end(line, worker, end)
+  }
+
+  #remove (line: Line, worker: Worker, settle: () => void): void {
+    if (!line.workers.delete(worker)) return
+    this.#count--
+    worker.cancelLeaving?.()
+    if (line.workers.size === 0) line.cancelTimer?.()
+    settle()
+  }
+
+  async #request (line: Line): Promise<void> {
+    const { canWait, isShared } = this.#storage
+    line.cancelTimer?.()
+    let waitMs = Infinity
+    while (line.workers.size > 0 && (line.mustRetry || waitMs === 0)) {
+      // A storage in memory responds without I/O, so a backlog would keep the event loop from turning.
+      if (this.#turns.isDue()) {
+        await this.#turns.next()
+        continue
+      }
+      line.mustRetry = false
+      waitMs = await this.#round(line)
+    }
+    line.inFlight = undefined
+    if (canWait === true) this.#lines.delete(line.name)
+    const sleepMs = Math.min(waitMs, isShared ? pollMs : Infinity)
+    if (line.workers.size > 0 && sleepMs < Infinity) {
+      line.cancelTimer = startTimer(Math.ceil(sleepMs), () => this.#wake(line))
+    }
+  }
+
+  /** @returns the milliseconds until another round may find a job */
+  async #round (line: Line): Promise<number> {
+    const groups = [...Map.groupBy(line.workers, worker => worker.group).values()]
+    if (this.#storage.canWait === true) {
+      line.waking = line.workers.values().some(({ isExpired }) => isExpired) ? undefined : new AbortController()
+      // The claim must not wait if a worker's wait has already ended.
+      if (line.workers.values().some(({ end }) => end !== undefined)) line.waking?.abort(changed)
+      await this.#claimFor(line, groups[0]!)
+      return 0
+    }
+    const topics = [...new Set(groups.flatMap(([worker]) => worker!.topics))]
+    const sweeping = this.#storage.sweep(topics).catch((error: RingMQError) => {
+      noteSweepFailure(error)
+      return pollMs
+    })
+    const claims = groups.map(async workers => await this.#claimFor(line, workers))
+    return Math.min(await sweeping, ...await Promise.all(claims))
+  }
+
+  /** @returns the shortest TTR of the new reservations, whose deadlines the preceding sweep could not know */
+  async #claimFor (line: Line, workers: readonly Worker[]): Promise<number> {
+    for (const worker of workers) worker.isRequested = true
+    const token = `${this.#instanceId}-${++this.#claims}`
+    try {
+      const wanted = workers.reduce((sum, { count }) => sum + count, 0)
+      const waiting = line.waking?.signal
+      const claimed = await this.#storage.claim(workers[0]!.topics, Math.min(wanted, claimJobsMax), token, waiting)
+      const found = claimed.map(job => ({ ...job, token }))
+      const mayHaveMore = found.length === claimJobsMax
+      if (mayHaveMore) line.mustRetry = true
+      for (const job of found) this.#onReserved(job)
+      let given = 0
+      for (const worker of workers) {
+        if (!line.workers.has(worker)) continue
+        const jobs = found.slice(given, given += worker.count)
+        if (jobs.length > 0) this.#remove(line, worker, () => worker.resolve(jobs))
+        // A storage may return fewer jobs than are ready, so only an empty claim proves that there is none.
+        else if (found.length > 0 && (worker.isExpired || worker.isImmediate) && worker.end === undefined) {
+          line.mustRetry = true
+        } else if (!mayHaveMore) {
+          worker.isRequested = false
+          if (worker.end !== undefined) this.#remove(line, worker, worker.end)
+          else if (worker.isExpired && waiting === undefined) this.#remove(line, worker, () => worker.resolve([]))
+        }
+      }
+      for (const job of found.slice(given)) this.#release(job)
+      return Math.min(Infinity, ...found.map(job => job.ttrMs))
+    } catch (error) {
+      for (const worker of workers) {
+        this.#remove(line, worker, worker.cancelLeaving === undefined ? () => worker.reject(error) : worker.end!)
+      }
+      return Infinity
+    }
+  }
+}

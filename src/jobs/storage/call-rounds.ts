@@ -1,0 +1,87 @@
+/**
+ * Preserves the order of one program's calls, although they use several connections. Calls run in rounds: adjacent,
+ * independent calls run concurrently, and the next round waits for them.
+ *
+ * ```
+ *  calls:   put put finish(1) finish(2) finish(1) claim
+ *  rounds: |put put|finish(1) finish(2)|finish(1)|claim|
+ * ```
+ */
+import { systemClock } from '../../base/clock.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+
+interface Call<Kind> {
+  readonly kind: Kind
+  readonly key: unknown
+  readonly requestedMs: number
+  readonly run: () => Promise<void>
+  readonly reject: (error: unknown) => void
+}
+
+export class CallRounds<Kind extends string> {
+  readonly #roundCallsMax: Readonly<Record<Kind, number>>
+  readonly #silentMsMax: number
+  readonly #calls: Array<Call<Kind>> = []
+  #isRunning = false
+  #respondedMs = 0
+
+  /**
+   * @param roundCallsMax  how many calls of a kind run at once; a round has one kind only
+   * @param silentMsMax    a call fails with `UNAVAILABLE` if it has waited this long and no call has succeeded
+   *   meanwhile
+   */
+  constructor (roundCallsMax: Readonly<Record<Kind, number>>, silentMsMax: number) {
+    this.#roundCallsMax = roundCallsMax
+    this.#silentMsMax = silentMsMax
+  }
+
+  /**
+   * Runs a call after all earlier calls.
+   * @param key  calls with the same key never run concurrently
+   */
+  async run<T> (kind: Kind, run: () => Promise<T>, key: unknown = {}): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>()
+    const respond = (result: T): void => {
+      this.#respondedMs = systemClock.monotonicMs()
+      resolve(result)
+    }
+    this.#calls.push({
+      kind,
+      key,
+      requestedMs: systemClock.monotonicMs(),
+      run: async () => await run().then(respond, reject),
+      reject
+    })
+    if (!this.#isRunning) {
+      this.#isRunning = true
+      // All calls of this turn join the first round.
+      setImmediate(async () => await this.#runAll())
+    }
+    return await promise
+  }
+
+  async #runAll (): Promise<void> {
+    // Any delay so far came from a blocked event loop, and must not count as silence of the database.
+    this.#respondedMs = systemClock.monotonicMs()
+    while (this.#calls.length > 0) await Promise.all(this.#nextRound().map(async call => await this.#start(call)))
+    this.#isRunning = false
+  }
+
+  #nextRound (): Array<Call<Kind>> {
+    const { kind } = this.#calls[0]!
+    const keys = new Set<unknown>()
+    while (keys.size < this.#roundCallsMax[kind]) {
+      const call = this.#calls[keys.size]
+      if (call?.kind !== kind || keys.has(call.key)) break
+      keys.add(call.key)
+    }
+    return this.#calls.splice(0, keys.size)
+  }
+
+  async #start ({ requestedMs, run, reject }: Call<Kind>): Promise<void> {
+    if (systemClock.monotonicMs() < Math.max(requestedMs, this.#respondedMs) + this.#silentMsMax) await run()
+    else {
+      reject(new RingMQError('UNAVAILABLE', 'timed out behind earlier calls that got no response', { canRetry: true }))
+    }
+  }
+}

@@ -1,0 +1,253 @@
+/**
+ * Decides what an outcome does to a job that keeps its result or belongs to a flow, and to the job's relatives. It
+ * serves storages that change their jobs synchronously and atomically, which can therefore count children instead of
+ * deriving the counts. A job with `keep` outside a flow is treated as a job without relatives.
+ */
+import { tickOfRunKey } from '../../base/timing/timing.ts'
+import { resultsBytesMax, resultsMax } from './bounds.ts'
+import type { JobState, NewJob, Outcome, StoredJob } from './storage.ts'
+import type { Cancellation } from './storage-control.ts'
+import type { ChildFailurePolicy, NewFlowJob, StoredChild, StoredStatus } from './storage-features.ts'
+
+export type Ending = 'done' | 'failed' | 'cancelled'
+export type NodeState = JobState | 'blocked' | Ending
+/** An outcome that leaves its job unfinished. */
+export type Move = Exclude<Outcome, { to: 'deleted' }>
+export type Counter = 'unfinishedChildren' | 'buriedDescendants'
+
+/** A snapshot of a job. In its fields, 0 and the empty text mean none. */
+export interface JobNode extends Readonly<Record<Counter, number>> {
+  readonly id: number
+  readonly topic: string
+  readonly state: NodeState
+  readonly keepMs: number
+  readonly parent: number
+  /** It is set on every job of a flow. */
+  readonly policy: ChildFailurePolicy | ''
+  readonly lastError: string
+  readonly debounceId: string
+}
+
+/** The jobs of a storage. */
+export interface JobNodes<Node extends JobNode> {
+  /** Returns undefined also for a finished job that has expired. */
+  node(id: number): Node | undefined
+  /** Returns the ids in ascending order. */
+  childIds(job: Node): readonly number[]
+  /** Returns the jobs with this debounce id that are neither buried nor finished. */
+  debounced(job: Pick<JobNode, 'topic' | 'debounceId'>): Node[]
+  /** Returns the result of a done job, or the progress of a reserved one. */
+  content(job: Node): Pick<StoredStatus, 'result' | 'isResultDropped' | 'progress'>
+  move(job: Node, outcome: Move): void
+  remove(job: Node): void
+  /** Stores the job as finished and pinned: it neither expires nor is evicted. If cancelled, it frees its unique id. */
+  finish(job: Node, ending: Ending, outcome: Outcome): void
+  /** Lets a finished job expire. The call may be repeated. */
+  unpin(job: Node): void
+  unblock(job: Node): void
+  count(id: number, counter: Counter, change: number): void
+}
+
+export const isFinished = (state: NodeState | StoredStatus['state']): state is Ending =>
+  state === 'done' || state === 'failed' || state === 'cancelled'
+
+/** Returns the number of children of each job of a new flow. */
+export function childCounts (jobs: readonly NewFlowJob[]): number[] {
+  const counts = jobs.map(() => 0)
+  for (const { parent } of jobs) if (parent !== undefined) counts[parent]!++
+  return counts
+}
+
+/**
+ * Applies an outcome. The caller has checked the token, so a reserved job's outcome comes from its worker or its TTR.
+ *
+ * @returns false if the job's state does not allow the outcome
+ */
+export function settle<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, outcome: Outcome): boolean {
+  if (isFinished(job.state)) return false
+  if (job.state === 'blocked' && !appliesToBlocked(outcome)) return false
+  const successor = successorOf(jobs, job)
+  const ending = successor !== undefined && outcome.to === 'ready' ? 'cancelled' : endingOf(outcome, {
+    isHeld: job.state === 'reserved',
+    isOrphan: job.parent !== 0 && outcome.to !== 'deleted' && jobs.node(job.parent)!.state === 'cancelled',
+    parentRunsAnyway: job.parent !== 0 && job.policy === 'run'
+  })
+  if (ending !== undefined) {
+    end(jobs, job, { ending, outcome, interrupts: false })
+  } else {
+    jobs.move(job, outcome as Move)
+    countBuried(jobs, job, Number(outcome.to === 'buried') - Number(job.state === 'buried'))
+  }
+  if (successor !== undefined) jobs.unblock(successor)
+  return true
+}
+
+/** Cancels a job in any state, and ends the reservations in its flow that the cancellation reaches. */
+export function cancel<Node extends JobNode> (jobs: JobNodes<Node>, job: Node | undefined): Cancellation {
+  if (job === undefined) return 'unknown'
+  if (isFinished(job.state)) return 'finished'
+  const successor = successorOf(jobs, job)
+  end(jobs, job, { ending: 'cancelled', outcome: { to: 'deleted' }, interrupts: true })
+  if (successor !== undefined) jobs.unblock(successor)
+  return 'cancelled'
+}
+
+/** Cancels the waiting job that a new one replaces. @returns whether the new job must wait for a running one */
+export function debounce<Node extends JobNode> (jobs: JobNodes<Node>, { topic, debounceId }: NewJob): boolean {
+  if (debounceId === undefined) return false
+  const earlier = jobs.debounced({ topic, debounceId })
+  for (const job of earlier) if (job.state !== 'reserved') cancel(jobs, job)
+  return earlier.some(({ state }) => state === 'reserved')
+}
+
+/** Returns the debounced job that waits for this one. */
+function successorOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node): Node | undefined {
+  if (job.debounceId === '' || job.state !== 'reserved') return undefined
+  return jobs.debounced(job).find(({ state }) => state === 'blocked')
+}
+
+/** A blocked job can only be cancelled. */
+export const appliesToBlocked = (outcome: Outcome): boolean => outcome.to === 'deleted' && outcome.isLate !== true
+
+interface Circumstances {
+  /** Whether the outcome comes from the job's reservation. */
+  readonly isHeld: boolean
+  /** Whether the job's parent was cancelled. It does not affect a deletion. */
+  readonly isOrphan: boolean
+  readonly parentRunsAnyway: boolean
+}
+
+/** Returns how an outcome finishes its job, or undefined if the job only moves. */
+export function endingOf (outcome: Outcome, { isHeld, isOrphan, parentRunsAnyway }: Circumstances): Ending | undefined {
+  if (outcome.to === 'deleted') return isHeld || outcome.isLate === true ? 'done' : 'cancelled'
+  if (isOrphan) return 'cancelled'
+  return outcome.to === 'buried' && parentRunsAnyway ? 'failed' : undefined
+}
+
+interface End {
+  readonly ending: Ending
+  readonly outcome: Outcome
+  /** Whether a cancellation also ends the job's reserved relatives. */
+  readonly interrupts: boolean
+}
+
+/** The recursion goes up a flow and down again, so twice the depth of a flow bounds it. */
+function end<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, how: End): void {
+  if (job.keepMs === 0 && job.policy === '') return jobs.remove(job)
+  const { ending, outcome, interrupts } = how
+  if (job.state === 'buried') countBuried(jobs, job, -1)
+  jobs.finish(job, ending, outcome)
+  if (job.policy === '') return jobs.unpin(job)
+  const children = jobs.childIds(job)
+  if (ending === 'cancelled') {
+    for (const id of children) {
+      const child = jobs.node(id)
+      if (child !== undefined && !isFinished(child.state) && (interrupts || child.state !== 'reserved')) {
+        end(jobs, child, how)
+      }
+    }
+  }
+  if (job.parent !== 0) {
+    jobs.count(job.parent, 'unfinishedChildren', -1)
+    const parent = jobs.node(job.parent)!
+    if (parent.state !== 'blocked') maybeUnpin(jobs, parent.id)
+    else if (ending === 'cancelled' && job.policy === 'fail') end(jobs, parent, how)
+    else if (parent.unfinishedChildren === 0) jobs.unblock(parent)
+  }
+  for (const id of [job.id, ...children]) maybeUnpin(jobs, id)
+}
+
+/** A finished job stays while its parent may read its result, or a reserved child must learn that it was cancelled. */
+function maybeUnpin<Node extends JobNode> (jobs: JobNodes<Node>, id: number): void {
+  const job = jobs.node(id)
+  if (job === undefined || !isFinished(job.state) || job.unfinishedChildren > 0) return
+  const parent = job.parent === 0 ? undefined : jobs.node(job.parent)
+  if (parent === undefined || isFinished(parent.state)) jobs.unpin(job)
+}
+
+function countBuried<Node extends JobNode> (jobs: JobNodes<Node>, job: Node, change: number): void {
+  if (change === 0) return
+  for (let id = job.parent; id !== 0; id = jobs.node(id)?.parent ?? 0) jobs.count(id, 'buriedDescendants', change)
+}
+
+export function statusOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node | undefined): StoredStatus {
+  if (job === undefined) return { state: 'unknown' }
+  const error = job.lastError === '' ? {} : { error: job.lastError }
+  switch (job.state) {
+    case 'done':
+      return { state: 'done', ...jobs.content(job) }
+    case 'cancelled':
+      return { state: 'cancelled' }
+    case 'buried':
+    case 'failed':
+      return { state: job.state, ...error }
+    case 'reserved':
+      return { state: 'pending', ...error, ...jobs.content(job) }
+    case 'delayed':
+    case 'ready':
+      return { state: 'pending', ...error }
+    case 'blocked': {
+      if (job.buriedDescendants === 0) return { state: 'pending' }
+      const children = jobs.childIds(job).values().map(id => jobs.node(id)!)
+      const cause = children.find(child => child.state === 'buried' || child.buriedDescendants > 0)
+      return { ...statusOf(jobs, cause), state: 'failed' }
+    }
+  }
+}
+
+export function childrenOf<Node extends JobNode> (jobs: JobNodes<Node>, job: Node | undefined): StoredChild[] {
+  if (job === undefined || job.policy === '' || isFinished(job.state)) return []
+  return jobs.childIds(job).map(id => {
+    const child = jobs.node(id)!
+    return { id, topic: child.topic, ...statusOf(jobs, child) }
+  })
+}
+
+/** The finished jobs of a storage. */
+export interface ResultBudget {
+  /** The limit of the whole storage. Results get a quarter of it, so that they never keep new jobs out. */
+  readonly bytesMax: number
+  /**
+   * A pinned job counts only with the bytes of its result, because dropping that would not free its row. Otherwise a
+   * backlog of parents would cost all later jobs their results, however small.
+   */
+  totals(): { readonly count: number, readonly bytes: number }
+  /** Removes an expired job, or else the oldest that is not pinned. @returns false if there is none */
+  evict(): boolean
+}
+
+const noResult = Buffer.alloc(0)
+
+/** Evicts results until one more finished job fits, and returns what is stored as its result. */
+export function admitResult (budget: ResultBudget, outcome: Outcome): { result: Buffer, isDropped: boolean } {
+  const { result = noResult, isResultDropped = false } = outcome.to === 'deleted' ? outcome : {}
+  const bytesMax = Math.min(resultsBytesMax, budget.bytesMax / 4)
+  const fits = (): boolean => {
+    const { count, bytes } = budget.totals()
+    return count < resultsMax && bytes + result.length + finishedJobBytes <= bytesMax
+  }
+  while (!fits()) {
+    if (result.length > bytesMax || !budget.evict()) {
+      return { result: noResult, isDropped: isResultDropped || result.length > 0 }
+    }
+  }
+  return { result, isDropped: isResultDropped }
+}
+
+/** The bytes that an unpinned job counts in the budget besides its result. */
+export const finishedJobBytes = 500
+
+/**
+ * Adds the options that the job's worker needs.
+ * @param runKey  the job's unique id, if a schedule has put it
+ */
+export const withOptions = (
+  job: StoredJob,
+  { key, keepMs, parent }: Pick<JobNode, 'keepMs' | 'parent'> & { readonly key: string },
+  runKey: string | undefined
+): StoredJob => ({
+  ...job,
+  ...key !== '' && { key },
+  ...(keepMs > 0 || parent !== 0) && { keepsResult: true },
+  ...runKey !== undefined && { schedule: tickOfRunKey(runKey) }
+})

@@ -1,0 +1,48 @@
+/** Searches a topic's jobs in steps, so that the storage serves other calls in between. */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { jobMatcher, searchBounds } from '../../domain/job-search.ts'
+import type { SeenJob } from './storage.ts'
+import type { JobSearch, SearchPage } from './storage-control.ts'
+
+const foundBytesMax = 64 * 2 ** 20
+
+/** Takes steps until it has `limit` jobs, and returns them by id. */
+export async function searchAll (limit: number, step: (cursor?: string) => Promise<SearchPage>): Promise<SeenJob[]> {
+  const found = new Map<number, SeenJob>()
+  let bytes = 0
+  for (let page = await step();; page = await step(page.cursor)) {
+    for (const job of page.jobs) {
+      found.set(job.id, job)
+      bytes += job.body.length
+    }
+    if (page.cursor === undefined || found.size >= limit || bytes >= foundBytesMax) break
+    // A storage in memory responds without I/O.
+    await nextTurn()
+  }
+  return [...found.values()].sort((a, b) => a.id - b.id).slice(0, limit)
+}
+
+/**
+ * Takes one step for a storage.
+ * @param candidates  the topic's unfinished jobs after the cursor, by ascending id
+ */
+export function searchStep (candidates: Iterable<SeenJob>, search: JobSearch): SearchPage {
+  const matches = matching(search)
+  const jobs: SeenJob[] = []
+  let count = 0
+  let bytes = 0
+  for (const job of candidates) {
+    if (matches(job)) jobs.push(job)
+    bytes += job.body.length
+    if (++count === searchBounds.stepJobsMax || bytes >= searchBounds.stepBytesMax) {
+      return { jobs, cursor: String(job.id) }
+    }
+  }
+  return { jobs }
+}
+
+/** Returns a test for the jobs that a search finds. */
+export function matching ({ text, state }: JobSearch): (job: SeenJob) => boolean {
+  const matches = jobMatcher(text)
+  return job => (state ?? job.state) === job.state && matches(job.body, job.lastError)
+}

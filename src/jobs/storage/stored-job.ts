@@ -1,0 +1,62 @@
+/** Jobs, as a storage returns them. */
+import type { JobTick } from '../../base/timing/timing.ts'
+
+/**
+ * The state of a job between `put` and `delete`: waiting for its delay, waiting for a worker, held by a worker, or set
+ * aside.
+ */
+export type JobState = 'delayed' | 'ready' | 'reserved' | 'buried'
+
+/** Identifies a job. The key includes the topic, because a storage may keep each topic in a separate place. */
+export interface JobKey {
+  /** The job's id, which is unique across all topics. Ids increase from 1 and are never reused. */
+  readonly id: number
+  readonly topic: string
+}
+
+/** A job, as a storage returns it. */
+export interface StoredJob extends JobKey {
+  readonly body: Buffer
+  readonly priority: number
+  /** The time to run: how long a worker may hold the job without touching it. */
+  readonly ttrMs: number
+  /**
+   * How often the job was reserved since it was put, or since it last left the buried state. Postponed reservations do
+   * not count.
+   */
+  readonly attempts: number
+  /**
+   * How many of the attempts ended without an outcome, because the TTR expired or the worker was lost. A reserved job
+   * has therefore failed `attempts - 1 - crashes` times. Undefined if the storage does not count crashes.
+   */
+  readonly crashes?: number | undefined
+  /** The fairness key that the job was put with. */
+  readonly key?: string | undefined
+  /** True if the job's result will be stored, because it was put with `keep` or is a child in a flow. */
+  readonly keepsResult?: boolean | undefined
+  /** The schedule that has put the job, and the tick that it runs for. */
+  readonly schedule?: JobTick | undefined
+  /** The trace context that the job was put with. Only a claim must return it. */
+  readonly trace?: string | undefined
+}
+
+/** A job that was inspected without reserving it. */
+export interface SeenJob extends StoredJob {
+  readonly state: JobState
+  /**
+   * True while a job waits for its children, or for the running job that has its debounce id. Its state is then
+   * `delayed`, with or without a delay.
+   */
+  readonly isBlocked?: boolean | undefined
+  /**
+   * The time until a delayed job is due or a reservation expires. It is 0 in other states, and once the time has
+   * passed.
+   */
+  readonly remainingMs: number
+  /** Why the job last failed: the `error` of a release or burial, or a fixed text after an expired TTR. */
+  readonly lastError?: string | undefined
+  /** The stack trace of the last error. Lists of jobs may omit it. */
+  readonly stack?: string | undefined
+  /** The id of the job's parent in a flow. */
+  readonly parent?: number | undefined
+}

@@ -1,0 +1,80 @@
+/** Gives a handler the results of its job's children, and makes sure that it does not take a missing one for empty. */
+import { invalidArgument, RingMQError } from '../../client/errors/error.ts'
+import type { Job } from '../job.ts'
+import { parsed, parsedStatus, type TaskChildStatus } from '../job-status.ts'
+import { PermanentError } from './permanent-error.ts'
+import type { QueueCore } from '../queue/queue-core.ts'
+import type { StoredChild } from '../storage/storage-features.ts'
+
+/** The topic is no property of a task, because subclasses have their own by that name. */
+export const taskTopics = new WeakMap<object, string>()
+
+export class ChildResults {
+  readonly #core: QueueCore
+  readonly #job: Job
+  /** A child whose dropped result the handler has read. */
+  #missed: StoredChild | undefined
+  #hasChecked = false
+
+  constructor (core: QueueCore, job: Job) {
+    this.#core = core
+    this.#job = job
+  }
+
+  /** @throws PermanentError  if a child has no result to give */
+  async results (task: object | undefined): Promise<unknown[]> {
+    const topic = task && taskTopics.get(task)
+    if (task !== undefined && topic === undefined) throw invalidArgument('task', task, 'a Task')
+    return (await this.#read()).filter(child => child.topic === (topic ?? child.topic)).map(child => {
+      if (child.state !== 'done' || child.isResultDropped === true) throw missingResult(child)
+      return child.result && parsed(child.result)
+    })
+  }
+
+  /**
+   * A handler that tests `isResultDropped` knows what to do without a result, so this call cannot throw for one. It
+   * notes what the handler reads instead, for {@link check}.
+   */
+  async statuses (): Promise<TaskChildStatus[]> {
+    return (await this.#read()).map(child => {
+      const status = { ...parsedStatus(child), id: child.id, topic: child.topic }
+      if (child.isResultDropped !== true) return status
+      return Object.defineProperties(status, {
+        isResultDropped: { get: () => (this.#hasChecked = true) },
+        result: {
+          get: () => {
+            this.#missed = child
+          }
+        }
+      })
+    })
+  }
+
+  /** @throws PermanentError  if the handler has used a dropped result without noticing */
+  check (): void {
+    if (this.#missed !== undefined && !this.#hasChecked) throw missingResult(this.#missed)
+  }
+
+  async #read (): Promise<StoredChild[]> {
+    const { id } = this.#job
+    const children = await this.#core.use('flows', storage => storage.children(id))
+    const unknown = children.find(({ state }) => state === 'unknown')
+    if (unknown !== undefined) throw missingResult(unknown)
+    // A job that was cancelled, or that another worker has finished, has no children any more.
+    if (children.length === 0 && (await this.#core.use('results', storage => storage.status(id))).state !== 'pending') {
+      throw new RingMQError('NOT_RESERVED', `job ${id} has ended, so its children are no longer known`)
+    }
+    return children
+  }
+}
+
+function missingResult ({ id, state, error }: StoredChild): PermanentError {
+  const reason = state === 'done'
+    ? 'it could not be stored; if failed flows fill the storage, cancel them or give them keepFailed'
+    : state === 'unknown'
+    ? 'the storage does not have the job, or this user may not read its topic'
+    : `its state is ${state}${error === undefined ? '' : ` (${error})`}`
+  return Object.assign(new PermanentError(`the result of child ${id} is missing: ${reason}`), {
+    code: 'RESULT_MISSING'
+  })
+}

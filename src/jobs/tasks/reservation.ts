@@ -1,0 +1,288 @@
+/** Keeps a job reserved for a task, tells the handler when it must end, and stores the job's outcome. */
+import { type BackOff, backOffMs } from '../../base/back-off.ts'
+import { systemClock } from '../../base/clock.ts'
+import { cryptoRandom } from '../../base/prng.ts'
+import { startDeadline } from '../../client/deadlines.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import { sleep, startTimer } from '../../client/timers.ts'
+import { checkedProgress } from '../queue/feature-arguments.ts'
+import type { Hold } from '../queue/held-jobs.ts'
+import type { Job } from '../job.ts'
+import type { QueueCore } from '../queue/queue-core.ts'
+import type { StatusWatcher } from '../storage/status-polls.ts'
+import { reactMsMax } from '../stopping.ts'
+import type { Outcome } from '../storage/storage.ts'
+import type { StoredStatus } from '../storage/storage-features.ts'
+
+/** The job is touched after a third of its TTR, which leaves time to retry a touch that gets no response. */
+const touchFraction = 1 / 3
+/** Progress is sent at most this often, however often the handler reports it. */
+const progressMsMin = 100
+const nothing = (): void => {}
+
+interface Progress {
+  readonly bytes: Buffer
+  readonly onRejected: (error: unknown) => void
+}
+
+export class Reservation implements StatusWatcher {
+  readonly job: Job
+  /** The call of a handler that was abandoned, and may still be running. */
+  unfinished: Promise<unknown> | undefined
+  readonly #queue: QueueCore
+  readonly #hold: Hold
+  readonly #backOff: BackOff
+  readonly #aborting = new AbortController()
+  readonly #abandoned = Promise.withResolvers<never>()
+  #cancelTouch = nothing
+  #cancelDeadline = nothing
+  #cancelTimeout = nothing
+  #isOver = false
+  #isCut = false
+  #isCancelled = false
+  #hasHung = false
+  /** The reservation expires between these two times. */
+  #certainUntilMs = 0
+  #deadlineMs = 0
+  /** Every touch carries it, because a broker forgets it in a failover. */
+  #progress: Progress | undefined
+  /** Older brokers reject a touch with progress. The job must stay reserved nevertheless. */
+  #isProgressRejected = false
+  #hasInvalidProgress = false
+  #touchedMs = -Infinity
+  /** Whether the next touch is in flight, or comes soon in any case. */
+  #isTouchNear = false
+
+  /** Must be followed by {@link close}. */
+  constructor (queue: QueueCore, job: Job) {
+    this.job = job
+    this.#queue = queue
+    this.#hold = queue.held.beginHandler(job, () => this.#cancel())
+    queue.cancellations?.add(this)
+    const msMax = Math.min(job.ttrMs / 10, 2000)
+    this.#backOff = { firstMs: Math.min(msMax, 50), msMax }
+    // The job may be lost while no handler runs.
+    this.#abandoned.promise.catch(nothing)
+    this.#renew(systemClock.monotonicMs())
+  }
+
+  get id (): number {
+    return this.job.id
+  }
+
+  get topic (): string {
+    return this.job.topic
+  }
+
+  get isCancelled (): boolean {
+    return this.#isCancelled
+  }
+
+  /** Aborted when the handler should end: it or a stop has timed out, or the job is cancelled or lost. */
+  get signal (): AbortSignal {
+    return this.#aborting.signal
+  }
+
+  /**
+   * Whether a stop has interrupted the handler, in which case an error from the handler does not count as a failure.
+   */
+  get isCut (): boolean {
+    return this.#isCut
+  }
+
+  /** Whether the handler was abandoned because it kept running after its timeout. */
+  get hasHung (): boolean {
+    return this.#hasHung
+  }
+
+  /** Whether the handler has itself completed, released or buried the job. */
+  get hasOutcome (): boolean {
+    return this.#hold.outcome !== undefined
+  }
+
+  /**
+   * Runs the handler. The promise rejects without waiting for the handler once other workers may get the job.
+   *
+   * @param msMax  after this time, the handler's signal is aborted and the job is no longer touched
+   */
+  async run (handler: () => unknown, msMax: number): Promise<unknown> {
+    this.#cancelTimeout = startTimer(msMax, () => this.#timeOut(msMax))
+    const running = handler()
+    try {
+      return await Promise.race([running, this.#abandoned.promise])
+    } catch (error) {
+      this.unfinished = Promise.allSettled([running])
+      throw error
+    }
+  }
+
+  onStatus (status: StoredStatus): void {
+    if (!this.hasOutcome && this.#showsCancellation(status)) this.#cancel()
+  }
+
+  /** Touches report an outage, and notice a cancellation if polls cannot. */
+  onError ({ code }: RingMQError): void {
+    if (code === 'NOT_SUPPORTED') this.#queue.cancellations?.remove(this)
+  }
+
+  /**
+   * Sends the progress with the next touch, and brings that forward. Newer progress replaces what is not sent yet.
+   * Progress is only informative, so its errors go to `onRejected` instead of failing the handler.
+   */
+  report (value: unknown, onRejected: Progress['onRejected']): void {
+    if (this.#isProgressRejected) return
+    try {
+      this.#progress = { bytes: checkedProgress(this.#queue.storage, JSON.stringify(value) ?? 'null'), onRejected }
+    } catch (error) {
+      if (!this.#hasInvalidProgress) onRejected(error)
+      this.#hasInvalidProgress = true
+      return
+    }
+    if (!this.#isTouchNear && !this.#isOver && !this.signal.aborted) this.#touchSoon()
+  }
+
+  /** Tells the handler to end because the timeout of a stop is over, and abandons it if it does not. */
+  cut (reason: unknown): void {
+    if (this.#isCut) return
+    this.#isCut = true
+    this.#cancelTimeout()
+    this.#cancelTimeout = startTimer(reactMsMax, () => this.#abandoned.reject(reason))
+    this.#end(reason)
+  }
+
+  /**
+   * Stores the outcome, unless the handler has chosen another one. During an outage it retries for as long as the job
+   * is reserved, because an unfinished job would run a second time.
+   *
+   * @throws RingMQError  NOT_RESERVED; any error of the storage
+   */
+  async finish (outcome: Outcome): Promise<void> {
+    for (let failures = 1; !this.#isOver && !this.#isFinished; failures++) {
+      const earlier = this.#hold.outcome
+      try {
+        await this.#queue.finish(this.job, earlier ?? outcome)
+      } catch (error) {
+        const { code, canRetry } = error as RingMQError
+        // The earlier request has probably had its effect. A queue that has closed has given the job back.
+        if ((code === 'NOT_RESERVED' && earlier !== undefined) || code === 'CLOSED') return
+        if (code === 'NOT_RESERVED' && await this.#wasCancelled()) return
+        if (!canRetry || this.#isCut) throw error
+        await sleep(backOffMs(this.#backOff, failures, cryptoRandom))
+        if (this.#isOver) throw error
+      }
+    }
+  }
+
+  close (): void {
+    this.#isOver = true
+    this.#cancelTouch()
+    this.#cancelDeadline()
+    this.#cancelTimeout()
+    this.#queue.cancellations?.remove(this)
+    this.#queue.held.endHandler(this.job)
+  }
+
+  /** A job without `keep` leaves no status. While the reservation holds, no other worker can have removed it. */
+  #showsCancellation ({ state }: StoredStatus): boolean {
+    return state === 'cancelled' || (state === 'unknown' && systemClock.monotonicMs() < this.#certainUntilMs)
+  }
+
+  /** Finds out why the storage has rejected the token. */
+  async #wasCancelled (): Promise<boolean> {
+    if (this.#queue.cancellations === undefined || systemClock.monotonicMs() >= this.#certainUntilMs) return false
+    const reading = this.#queue.use('results', storage => storage.status(this.id))
+    return await reading.then(status => this.#showsCancellation(status), () => false)
+  }
+
+  /** The handler is not abandoned, so a stop waits while it cleans up. */
+  #cancel (): void {
+    if (this.#isOver) return
+    this.#isOver = this.#isCancelled = true
+    this.#cancelDeadline()
+    this.#queue.cancellations?.remove(this)
+    this.#end(new RingMQError('CANCELLED', `job ${this.id} was cancelled`))
+  }
+
+  get #isFinished (): boolean {
+    return this.hasOutcome && this.#queue.held.of(this.job) === undefined
+  }
+
+  /**
+   * Aborts the handler's signal. A handler that keeps running is abandoned shortly before the TTR expires, so that
+   * there is time to store a failure. Otherwise it would count as a crash, and each further attempt would hold back all
+   * tasks of the process.
+   */
+  #timeOut (msMax: number): void {
+    const { id } = this.job
+    const leftMs = this.#deadlineMs - this.#backOff.msMax - systemClock.monotonicMs()
+    this.#cancelTimeout = startTimer(Math.max(0, leftMs), () => {
+      this.#hasHung = true
+      const message = `the handler of job ${id} kept running after its timeout, and keeps its slot until it returns`
+      this.#abandoned.reject(new RingMQError('NOT_RESERVED', message))
+    })
+    this.#end(new RingMQError('TIMEOUT', `the handler of job ${id} took longer than ${msMax} ms`))
+  }
+
+  /**
+   * @param requestedMs  the earliest time at which the storage may have started the TTR, however late its response was
+   *   read
+   */
+  #renew (requestedMs: number): void {
+    const { id, ttrMs } = this.job
+    const nowMs = systemClock.monotonicMs()
+    this.#cancelDeadline()
+    this.#certainUntilMs = requestedMs + ttrMs
+    this.#deadlineMs = nowMs + ttrMs
+    this.#cancelDeadline = startDeadline(this.#deadlineMs, () => {
+      this.#lose(new RingMQError('NOT_RESERVED', `the TTR of job ${id} expired`))
+    })
+    this.#touchIn(Math.max(0, Math.floor(requestedMs + ttrMs * touchFraction - nowMs)), 0)
+  }
+
+  #touchSoon (): void {
+    const pauseMs = Math.min(progressMsMin, this.job.ttrMs * touchFraction)
+    this.#isTouchNear = true
+    this.#cancelTouch()
+    this.#touchIn(Math.max(0, Math.floor(this.#touchedMs + pauseMs - systemClock.monotonicMs())), 0)
+  }
+
+  #touchIn (ms: number, failures: number): void {
+    if (!this.signal.aborted) this.#cancelTouch = startTimer(ms, async () => await this.#touch(failures))
+  }
+
+  async #touch (failures: number): Promise<void> {
+    const requestedMs = this.#touchedMs = systemClock.monotonicMs()
+    const progress = this.#progress
+    this.#isTouchNear = true
+    try {
+      // A handler that has finished its job by itself may go on until its timeout.
+      if (!this.#isFinished) await this.#queue.touch(this.job, this.#isProgressRejected ? undefined : progress?.bytes)
+      if (this.#isOver) return
+      this.#isTouchNear = false
+      this.#renew(requestedMs)
+      if (this.#progress !== progress) this.#touchSoon()
+    } catch (error) {
+      if (this.#isOver) return
+      const { code, canRetry } = error as RingMQError
+      if (code === 'NOT_RESERVED' && !this.hasOutcome) {
+        return await this.#wasCancelled() ? this.#cancel() : this.#lose(error)
+      }
+      if (progress !== undefined && code !== 'NOT_RESERVED' && !canRetry && !this.#isProgressRejected) {
+        this.#isProgressRejected = true
+        progress.onRejected(error)
+      }
+      this.#touchIn(backOffMs(this.#backOff, failures + 1, cryptoRandom), failures + 1)
+    }
+  }
+
+  #end (reason: unknown): void {
+    this.#cancelTouch()
+    this.#aborting.abort(reason)
+  }
+
+  #lose (reason: unknown): void {
+    this.#isOver = true
+    this.#end(reason)
+    this.#abandoned.reject(reason)
+  }
+}

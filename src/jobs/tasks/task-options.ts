@@ -1,0 +1,163 @@
+/** What a program gives a task, and what its handler gets. */
+import { type BackOff, jitterFraction } from '../../base/back-off.ts'
+import type { Duration } from '../../client/arguments.ts'
+import { invalidArgument } from '../../client/errors/error.ts'
+import { checkedCount, checkedDuration, checkedTopic, checkOptions, warnIfSeconds } from '../queue/arguments.ts'
+import type { Job } from '../job.ts'
+import type { ChildStatus, TaskChildStatus, TaskStatus } from '../job-status.ts'
+import type { Json } from './json.ts'
+
+/** Turns values into the bodies of jobs, and back. */
+export interface Serializer<T> {
+  /** Returns the body of the job for a value. */
+  serialize(value: T): string | Uint8Array
+  /** Returns the value that a job's body represents. */
+  deserialize(body: Buffer): T
+}
+
+/** The basic part of a {@link TaskContext}, which is all that a unit test must provide for most handlers. */
+export interface TaskRun<Progress = unknown> {
+  readonly job: Job
+  /**
+   * Aborted when the handler should end: it has timed out, the job is cancelled or lost, or the timeout of a stop has
+   * expired. A handler that ends with its work undone must throw, for example with `signal.throwIfAborted()`: returning
+   * after its own timeout completes the job.
+   */
+  readonly signal: AbortSignal
+  /**
+   * Releases the job to run again after `delay`, for example at a rate limit. This does not count as a failure or use
+   * up a retry. The handler should return afterwards.
+   */
+  readonly postpone: (delay: Duration) => Promise<void>
+  /**
+   * Reports how far the job has come, as any JSON value of up to 1 KiB. The latest value is sent in the background, at
+   * most ten times a second. A value that cannot be sent does not fail the job; `onError` gets the first such error.
+   */
+  readonly progress: (progress: Progress) => void
+  /** Returns what has become of the job's children in a flow, in the order in which they were put. */
+  readonly children: <Result = unknown>() => Promise<Array<ChildStatus<Result, unknown>>>
+}
+
+/** What a handler receives in addition to its value. */
+export interface TaskContext<Progress = unknown> extends TaskRun<Progress> {
+  /**
+   * Returns the results of the job's children in a flow, in the order in which they were put. Given a task, it returns
+   * those of that task's children, with their type. If a child has failed, was cancelled or has lost its result, it
+   * throws a {@link PermanentError} with the code `RESULT_MISSING`.
+   */
+  readonly results: <Result = unknown>(task?: ResultSource<Result>) => Promise<Array<Json<Result>>>
+  /**
+   * Returns what has become of the job's children, for a handler that can do without some results. They are parsed as
+   * JSON. A result that is not JSON comes as a string, or as a Buffer if it is not UTF-8. If the handler reads a
+   * dropped result and never looks at `isResultDropped`, its job is buried.
+   */
+  readonly children: (<Result = unknown>() => Promise<Array<TaskChildStatus<Result>>>) & TaskRun['children']
+}
+
+/** A task, as `results` takes it. */
+export interface ResultSource<Result> {
+  /** Returns what has become of one of the task's jobs. */
+  status(id: number): Promise<TaskStatus<Result>>
+}
+
+/**
+ * Options of `new Task()`. `T` is the type of its values, `Result` what its handler returns, and `Progress` what it
+ * reports. For a task whose handler is absent or calls `results`, use the type {@link TaskDefinition}.
+ */
+export interface TaskOptions<T, Result = unknown, Progress = unknown> {
+  /** The topic of the task's jobs in the queue. */
+  readonly topic: string
+  /**
+   * Processes one job. The job is complete when the handler returns. It is retried later if the handler throws, or
+   * buried at once for a {@link PermanentError}. A crash or the timeout of a stop can also repeat a job, so the handler
+   * must be safe to run twice.
+   *
+   * If the job was put with `keep` or is a child in a flow, the return value is stored as JSON of at most 64 KiB. If
+   * that fails, `onError` is called, and the job completes with `isResultDropped`.
+   */
+  readonly handler: (value: T, run: TaskRun<Progress>) => Result | PromiseLike<Result>
+  /** Converts values to job bodies and back; JSON by default. */
+  readonly serializer?: Serializer<T> | undefined
+  /** How many jobs are processed at the same time; 1 by default. A handler keeps its slot until it returns. */
+  readonly concurrency?: number | undefined
+  /** How often a job is tried again after its handler has thrown, before it is buried; 3 by default. */
+  readonly retries?: number | undefined
+  /**
+   * How often a job is tried again after its worker has vanished or let the TTR run out, before it is buried. By
+   * default as often as `retries`, and at least 3 times.
+   */
+  readonly crashRetries?: number | undefined
+  /**
+   * How long a job waits after its first failure; `'1s'` by default. The delay doubles with each further failure, up to
+   * an hour. Jitter adds up to a quarter.
+   */
+  readonly backOff?: Duration | undefined
+  /** How long a handler may run; `'1h'` by default. It may take longer than the job's TTR, which is extended. */
+  readonly timeout?: Duration | undefined
+  /** Called with each error, and with the job if there is one. By default, errors are printed. */
+  readonly onError?: ((error: unknown, job: Job | undefined) => void) | undefined
+}
+
+/** The {@link TaskOptions} of any task. */
+export interface TaskDefinition<T, Result = unknown, Progress = unknown> extends Omit<TaskOptions<T>, 'handler'> {
+  /** Processes one job. A task that only puts jobs needs no handler. */
+  readonly handler?: ((value: T, context: TaskContext<Progress>) => Result | PromiseLike<Result>) | undefined
+}
+
+const optionNames = [
+  'topic',
+  'handler',
+  'serializer',
+  'concurrency',
+  'retries',
+  'crashRetries',
+  'backOff',
+  'timeout',
+  'onError'
+] as const satisfies ReadonlyArray<keyof TaskOptions<unknown>>
+const defaultRetries = 3
+const backOffMsMax = 3_600_000
+
+/** The options of a task, with their defaults. */
+export interface TaskSettings {
+  readonly topic: string
+  readonly handler: TaskDefinition<unknown>['handler']
+  readonly serializer: Serializer<unknown>
+  readonly concurrency: number
+  readonly retries: number
+  readonly crashRetries: number
+  readonly backOff: BackOff
+  readonly timeoutMs: number
+  readonly onError: TaskOptions<unknown>['onError']
+}
+
+/** @throws RingMQError  INVALID_ARGUMENT */
+export function taskSettings (options: Partial<TaskDefinition<unknown>> = {}): TaskSettings {
+  checkOptions(options, optionNames)
+  const { topic, handler, serializer = json, concurrency = 1, retries = defaultRetries, onError } = options
+  for (const [name, callback] of Object.entries({ handler, onError })) {
+    if (callback !== undefined && typeof callback !== 'function') throw invalidArgument(name, callback, 'a function')
+  }
+  // Jitter only shortens a delay, and a job must wait for at least `backOff`, such as the window of a rate limit.
+  const firstMs = (checkedDuration('backOff', options.backOff, 0) ?? 1000) / (1 - jitterFraction)
+  warnIfSeconds('timeout', options.timeout)
+  return {
+    topic: checkedTopic(topic),
+    handler,
+    serializer,
+    concurrency: checkedCount('concurrency', concurrency, 1000),
+    retries: checkedRetries('retries', retries),
+    crashRetries: checkedRetries('crashRetries', options.crashRetries ?? Math.max(retries, defaultRetries)),
+    backOff: { firstMs, msMax: backOffMsMax },
+    timeoutMs: checkedDuration('timeout', options.timeout, 1) ?? 3_600_000,
+    onError
+  }
+}
+
+const checkedRetries = (name: string, count: unknown): number => count === 0 ? 0 : checkedCount(name, count, 1000)
+
+/** JSON has no text for `undefined`, the value of a `Task<void>`. Its body is empty. */
+export const json: Serializer<unknown> = {
+  serialize: value => value === undefined ? '' : JSON.stringify(value),
+  deserialize: body => body.length === 0 ? undefined : JSON.parse(String(body))
+}

@@ -1,0 +1,265 @@
+/** The workers of a task. Each one reserves a job, runs the handler, and decides the job's outcome. */
+import { type BackOff, backOffMs } from '../../base/back-off.ts'
+import { cryptoRandom } from '../../base/prng.ts'
+import type { Duration } from '../../client/arguments.ts'
+import { guarded } from '../../client/callbacks.ts'
+import { RingMQError } from '../../client/errors/error.ts'
+import { EventLoopTurns } from '../../client/consumer/event-loop-turns.ts'
+import { Lifecycle } from '../../client/lifecycle.ts'
+import { sleep, untilAborted } from '../../client/timers.ts'
+import { hasTracer, runJobInSpan, runOutsideSpans } from '../../client/tracing/spans.ts'
+import { warnOnce } from '../../client/warnings.ts'
+import { checkedDuration, warnIfSeconds } from '../queue/arguments.ts'
+import { ChildResults } from './child-results.ts'
+import { checkedContent, failureOf } from '../queue/feature-arguments.ts'
+import { isolation } from './isolation.ts'
+import type { Job } from '../job.ts'
+import { PermanentError } from './permanent-error.ts'
+import type { QueueCore } from '../queue/queue-core.ts'
+import { Reservation } from './reservation.ts'
+import { currentHandler, giveBackMsMax, givenBack, reactMsMax, untilStopped, within } from '../stopping.ts'
+import type { Outcome } from '../storage/storage.ts'
+import { json, type TaskContext, type TaskSettings } from './task-options.ts'
+
+/** The back-off between attempts to reserve while the storage is failing. */
+const outageBackOff: BackOff = { firstMs: 500, msMax: 5000 }
+/** The delay for a suspect (see isolation.ts) that arrives during another suspect's long run, or during a rest. */
+const suspectDelayMs = 5000
+/** Some programs use the timeout as a time budget, so returning after it must still complete the job. */
+const returnedLate = "a task's handler has returned after its timeout, which completes its job; " +
+  'to have the job retried, throw, for example with signal.throwIfAborted()'
+const clearedMax = 10_000
+
+export class TaskWorkers {
+  readonly #core: QueueCore
+  readonly #settings: TaskSettings
+  readonly #lifecycle = new Lifecycle({ drain: async () => await this.#workers, release: () => this.#release() })
+  /** Aborted when this task or its queue stops. */
+  readonly #stopping: AbortSignal
+  /** Aborted with `#stopping`, and also when a suspect must run alone. */
+  #reserving = AbortSignal.abort()
+  readonly #reservations = new Set<Reservation>()
+  readonly #turns = new EventLoopTurns()
+  /** The suspects that have failed here without ending the process, with their numbers of crashes. */
+  readonly #cleared = new Map<number, number>()
+  #workers: Promise<void> | undefined
+
+  constructor (core: QueueCore, settings: TaskSettings) {
+    this.#core = core
+    this.#settings = settings
+    this.#stopping = AbortSignal.any([this.#lifecycle.draining, core.draining])
+  }
+
+  start (): void {
+    if (this.#lifecycle.state !== 'running') {
+      throw new RingMQError('CLOSED', 'the task was stopped: create a new task to continue')
+    }
+    if (this.#settings.handler === undefined) {
+      throw new RingMQError('INVALID_ARGUMENT', 'the task has no handler: it can put jobs without being started')
+    }
+    this.#workers ??= runOutsideSpans(async () => await this.#runWorkers())
+  }
+
+  async stop (timeoutMs: number | undefined): Promise<void> {
+    await untilStopped(this, this.#lifecycle.close(timeoutMs))
+  }
+
+  async #runWorkers (): Promise<void> {
+    const { cut } = this.#core
+    const onCut = (): void => this.#cut(cut.reason)
+    cut.addEventListener('abort', onCut)
+    await Promise.all(Array.from({ length: this.#settings.concurrency }, async () => await this.#work()))
+    cut.removeEventListener('abort', onCut)
+  }
+
+  async #release (): Promise<void> {
+    this.#cut(new RingMQError('CLOSED', 'the task is stopping'))
+    if (this.#workers !== undefined) await within(reactMsMax + giveBackMsMax, this.#workers)
+  }
+
+  #cut (reason: unknown): void {
+    for (const reservation of this.#reservations) reservation.cut(reason)
+  }
+
+  async #work (): Promise<void> {
+    for (let failures = 0; !this.#stopping.aborted;) {
+      try {
+        if (isolation.closed.aborted) await isolation.opened(this.#stopping)
+        else await this.#takeJob()
+        failures = 0
+      } catch (error) {
+        this.#report(error, undefined)
+        await sleep(backOffMs(outageBackOff, ++failures, cryptoRandom), this.#stopping)
+      }
+    }
+  }
+
+  /** @throws any error of `reserve` */
+  async #takeJob (): Promise<void> {
+    if (this.#reserving.aborted) this.#reserving = AbortSignal.any([this.#stopping, isolation.closed])
+    const signal = this.#reserving
+    const worker = isolation.enter()
+    try {
+      const [job] = await this.#core.reserve([this.#settings.topic], 1, { signal, awaitsClaim: true })
+      if (job !== undefined) await this.#process(job, worker)
+    } catch (error) {
+      if (!signal.aborted) throw error
+    } finally {
+      isolation.leave(worker)
+    }
+  }
+
+  async #process (job: Job, worker: symbol): Promise<void> {
+    // Avoid `using`, because an older Node.js must be able to parse this file to report the required version.
+    const reservation = new Reservation(this.#core, job)
+    this.#reservations.add(reservation)
+    try {
+      await this.#dispatch(reservation, worker)
+    } catch (error) {
+      // The job comes back by itself when its TTR is over.
+      this.#report(error, job)
+    } finally {
+      this.#reservations.delete(reservation)
+      reservation.close()
+    }
+    if (reservation.unfinished === undefined) return
+    // Another job would exceed the concurrency.
+    isolation.leave(worker)
+    await untilAborted(reservation.unfinished, this.#stopping)
+  }
+
+  /** Decides whether the job runs now, runs alone, or does not run. */
+  async #dispatch (reservation: Reservation, worker: symbol): Promise<void> {
+    const { job } = reservation
+    const { id, attempts, crashes = 0 } = job
+    // The second limit is for crashes that were not counted: by a storage that cannot, or by an older program.
+    if (
+      crashes > this.#settings.crashRetries ||
+      attempts - 1 - crashes > this.#settings.retries + this.#settings.crashRetries
+    ) {
+      this.#report(neverFinished(id, attempts - 1), job)
+      await reservation.finish({ to: 'buried' })
+    } else if (isolation.closed.aborted) {
+      await reservation.finish(givenBack)
+    } else if (crashes === 0 || this.#cleared.get(id) === crashes) {
+      await this.#run(reservation, worker)
+    } else if (!isolation.admitsSuspect) {
+      await reservation.finish({ to: 'ready', delayMs: suspectDelayMs, postpone: true })
+    } else {
+      warnOnce(
+        `job ${id} has lost an earlier worker, so it runs alone, as do others like it; other jobs wait`,
+        'suspect'
+      )
+      await isolation.alone(worker, this.#stopping, async () => await this.#run(reservation, worker))
+    }
+  }
+
+  async #run (reservation: Reservation, worker: symbol): Promise<void> {
+    while (this.#turns.isDue()) await this.#turns.next()
+    const isTooLate = this.#stopping.aborted || reservation.signal.aborted
+    await reservation.finish(isTooLate ? givenBack : await this.#handle(reservation, worker))
+  }
+
+  /** Calls the handler, and returns the job's outcome. */
+  async #handle (reservation: Reservation, worker: symbol): Promise<Outcome> {
+    const { job: stored, signal } = reservation
+    const job = { ...stored, attempts: stored.attempts + this.#core.releases.of(stored.id) }
+    const children = new ChildResults(this.#core, job)
+    const run: TaskContext = {
+      job,
+      signal,
+      postpone: delay => this.#postpone(job, delay),
+      progress: progress => reservation.report(progress, error => this.#report(error, job)),
+      results: task => children.results(task) as Promise<never>,
+      children: () => children.statuses() as Promise<never>
+    }
+    const awaits = (id?: number): void => {
+      if (id !== job.id) isolation.leave(worker)
+    }
+    const handler = { owners: [this, this.#core], job, awaits, isRunning: true }
+    const call = (): unknown => currentHandler.run(handler, this.#settings.handler!, this.#valueOf(job), run)
+    try {
+      const result = await reservation.run(hasTracer() ? () => runJobInSpan(job, call) : call, this.#settings.timeoutMs)
+      if (reservation.isCancelled) return givenBack
+      children.check()
+      if (signal.aborted && !reservation.hasOutcome) {
+        // The handler may have returned with its work undone. A stop costs no attempt, so the job simply runs again.
+        if (reservation.isCut) throw signal.reason
+        if ((signal.reason as RingMQError).code === 'TIMEOUT') warnOnce(returnedLate)
+      }
+      // Other jobs' results are not even serialized: handlers may return anything, such as a connection.
+      return job.keepsResult === true ? this.#completion(job, result) : { to: 'deleted' }
+    } catch (error) {
+      // A cancelled reservation stores no outcome.
+      if (reservation.isCancelled && !reservation.hasHung) return givenBack
+      if (reservation.isCut && this.#settings.onError === undefined) printCut(job)
+      else this.#report(error, job)
+      if (reservation.isCut || reservation.isCancelled) return givenBack
+      const failures = stored.attempts - (stored.crashes ?? 0)
+      const failure = failureOf(error ?? String(error))
+      if (failures <= this.#settings.retries && !(error instanceof PermanentError)) {
+        this.#clear(job)
+        return { to: 'ready', delayMs: backOffMs(this.#settings.backOff, failures, cryptoRandom), ...failure }
+      }
+      if (reservation.hasHung) this.#report(neverFinished(job.id, job.attempts), job)
+      return { to: 'buried', ...failure }
+    } finally {
+      handler.isRunning = false
+    }
+  }
+
+  /** The handler has done its work, so a result that cannot be stored must not make the job run again. */
+  #completion (job: Job, result: unknown): Outcome {
+    try {
+      return { to: 'deleted', result: checkedContent('result', JSON.stringify(result) ?? '') }
+    } catch (cause) {
+      const message = `job ${job.id} is complete, but its result is dropped: ${failureOf(cause).error}`
+      this.#report(new RingMQError('RESULT_DROPPED', message, { cause }), job)
+      return { to: 'deleted', isResultDropped: true }
+    }
+  }
+
+  #clear ({ id, crashes = 0 }: Job): void {
+    if (crashes > 0) this.#cleared.set(id, crashes)
+    if (this.#cleared.size > clearedMax) this.#cleared.delete(this.#cleared.keys().next().value!)
+  }
+
+  #valueOf ({ id, topic, body }: Job): unknown {
+    try {
+      return this.#settings.serializer.deserialize(body)
+    } catch (cause) {
+      if (this.#settings.serializer !== json) throw cause
+      const message = `job ${id} of ${topic} is not JSON; put JSON, or give the task a \`serializer\` option`
+      throw new RingMQError('DESERIALIZER_FAILED', message, { cause })
+    }
+  }
+
+  /**
+   * A handler need not await the result: an invalid delay throws at once, and the reservation retries a failed request.
+   */
+  #postpone (job: Job, delay: Duration): Promise<void> {
+    const delayMs = checkedDuration('delay', delay, 0) ?? 0
+    warnIfSeconds('postpone', delay)
+    const postponing = this.#core.finish(job, { to: 'ready', delayMs, postpone: true })
+    postponing.catch(() => {})
+    return postponing
+  }
+
+  /** Calls `onError`. An error from `onError` itself is printed, because it must not end the worker or the process. */
+  #report (error: unknown, job: Job | undefined): void {
+    guarded(this.#settings.onError ?? print, failure => print(failure, job))(error, job)
+  }
+}
+
+const neverFinished = (id: number, attempts: number): RingMQError =>
+  new RingMQError('TOO_MANY_ATTEMPTS', `job ${id} was started ${attempts} times, and never finished`)
+
+function print (error: unknown, job: Job | undefined): void {
+  if (job !== undefined) console.error(`job ${job.id} of ${job.topic}, attempt ${job.attempts}:`, error)
+  // An outage repeats its error for every retry, and the stack adds nothing.
+  else console.error('jobs:', error instanceof RingMQError && error.canRetry ? `${error.message}; retrying` : error)
+}
+
+function printCut ({ id, topic }: Job): void {
+  console.error(`job ${id} of ${topic} was interrupted by the timeout of a stop, and will run again`)
+}

@@ -1,0 +1,156 @@
+/** Runs a handler for each job of a topic, for programs that do not want to reserve and finish jobs by hand. */
+import { invalidArgument, RingMQError, shown } from '../../client/errors/error.ts'
+import type { JobScheduleTiming } from '../../client/schedule-timing.ts'
+import { warnOnce } from '../../client/warnings.ts'
+import { checkedDuration, checkOptions, type PutOptions } from '../queue/arguments.ts'
+import { taskTopics } from './child-results.ts'
+import type { Flow, FlowChild, ScheduledJob } from '../queue/feature-arguments.ts'
+import { coreOf, JobQueue } from '../job-queue.ts'
+import { type JobStatus, parsed, parsedStatus, type TaskStatus, type WaitForOptions } from '../job-status.ts'
+import type { Json } from './json.ts'
+import type { StopOptions, UniqueJob } from '../queue/queue-options.ts'
+import type { AddedJob } from '../storage/storage-control.ts'
+import { type Serializer, type TaskDefinition, taskSettings } from './task-options.ts'
+import { TaskWorkers } from './task-workers.ts'
+
+/**
+ * A kind of job, with the handler that processes it. A process that only puts jobs leaves the handler out.
+ *
+ * @example
+ * const emails = new Task<{ to: string }>(queue, {
+ *   topic: 'emails',
+ *   handler: async ({ to }, { signal }) => await send(to, signal)
+ * })
+ * emails.start()
+ * await emails.put({ to: 'anna@example.com' }, { delay: '5m' })
+ */
+export class Task<T, Result = unknown, Progress = unknown> {
+  readonly #topic: string
+  readonly #queue: JobQueue
+  readonly #serializer: Serializer<T>
+  readonly #workers: TaskWorkers
+
+  /** @throws RingMQError  INVALID_ARGUMENT */
+  constructor (queue: JobQueue, options: TaskDefinition<T, Result, Progress>) {
+    if (!(queue instanceof JobQueue)) throw invalidArgument('queue', queue, 'a JobQueue')
+    const settings = taskSettings(options as TaskDefinition<unknown>)
+    this.#topic = settings.topic
+    this.#queue = queue
+    this.#serializer = settings.serializer as Serializer<T>
+    this.#workers = new TaskWorkers(coreOf(queue), { ...settings, handler: settings.handler?.bind(this) })
+    taskTopics.set(this, settings.topic)
+  }
+
+  /** Puts a job for this value. @returns its id */
+  async put (value: T, options: PutOptions = {}): Promise<number> {
+    return await this.#queue.put(this.#topic, this.#serializer.serialize(value), options)
+  }
+
+  /** Puts a job for this value, and also says whether it is new or its `uniqueId` was taken. */
+  async add (value: T, options: PutOptions = {}): Promise<AddedJob> {
+    return await this.#queue.add(this.#topic, this.#serializer.serialize(value), options)
+  }
+
+  /**
+   * Puts a flow whose root is a job for this value.
+   *
+   * @returns the id of the root
+   *
+   * @example
+   * const children = photos.map(photo => resize.child(photo))
+   * const id = await zip.putFlow('holiday', { keep: '1h', children })
+   */
+  async putFlow (value: T, options: Omit<Flow, 'topic' | 'body'>): Promise<number> {
+    return await this.#queue.putFlow(this.#jobOf(value, options))
+  }
+
+  /** Puts a flow, and also says whether it is new or its `uniqueId` was taken. */
+  async addFlow (value: T, options: Omit<Flow, 'topic' | 'body'>): Promise<AddedJob> {
+    return await this.#queue.addFlow(this.#jobOf(value, options))
+  }
+
+  /** Describes a job for this value, as one of the `children` of a flow. It puts nothing. */
+  child (value: T, options: Omit<FlowChild, 'topic' | 'body'> = {}): FlowChild {
+    return this.#jobOf(value, options)
+  }
+
+  /**
+   * Creates or replaces a schedule that puts a job for this value, as `queue.setSchedule` does.
+   *
+   * @example await reports.setSchedule('nightly', { format: 'pdf' }, { cron: '0 3 * * *', timeZone: 'Europe/Berlin' })
+   */
+  async setSchedule (
+    name: string,
+    value: T,
+    timing: JobScheduleTiming,
+    options: Omit<ScheduledJob, 'topic' | 'body'> = {}
+  ): Promise<void> {
+    await this.#queue.setSchedule(name, this.#jobOf(value, options), timing)
+  }
+
+  /**
+   * Cancels a job of this task by its id or idempotency key, as `queue.cancel` does.
+   *
+   * @returns false if the job has finished already
+   * @throws RingMQError  NOT_FOUND, also for an unfinished job of another topic
+   */
+  async cancel (job: number | Pick<UniqueJob, 'uniqueId'>): Promise<boolean> {
+    if (typeof job === 'object') return await this.#queue.cancel({ ...job, topic: this.#topic })
+    // All topics share their ids, and an id often comes straight from a web request.
+    const { topic = this.#topic } = await this.#queue.peek(job) ?? {}
+    if (topic !== this.#topic) throw new RingMQError('NOT_FOUND', `job ${job} is no job of ${shown(this.#topic)}`)
+    return await this.#queue.cancel(job)
+  }
+
+  /** Returns what has become of a job, with its result or progress as the handler has given it, by way of JSON. */
+  async status (id: number): Promise<TaskStatus<Result, Progress>> {
+    return this.#parsed(id, await this.#queue.status(id))
+  }
+
+  /**
+   * Waits for a job as `queue.waitFor` does, and returns the result as the handler has returned it, by way of JSON.
+   *
+   * @example const { state, result } = await resize.waitFor(await resize.put('cat.png', { keep: '1m' }))
+   */
+  async waitFor (id: number, options: WaitForOptions<Json<Progress>> = {}): Promise<TaskStatus<Result, Progress>> {
+    const { onProgress: report } = options
+    const onProgress = typeof report === 'function'
+      ? (bytes: Buffer) => report(parsed(bytes) as Json<Progress>)
+      : report
+    return this.#parsed(id, await this.#queue.waitFor(id, { ...options, onProgress }))
+  }
+
+  /**
+   * Starts processing jobs, until the task or its queue is stopped. Programs that only put jobs need not call it.
+   *
+   * @throws RingMQError  CLOSED if the task was stopped; INVALID_ARGUMENT if it has no handler
+   */
+  start (): void {
+    this.#workers.start()
+  }
+
+  /**
+   * Stops reserving jobs, and resolves when the running handlers are done. Without a `timeout`, it waits as long as
+   * they take. When the timeout expires, their signals are aborted and their jobs are released without using up an
+   * attempt. Inside a handler of this task, the call only begins the stop.
+   */
+  async stop (options: StopOptions = {}): Promise<void> {
+    checkOptions(options, ['timeout'])
+    await this.#workers.stop(checkedDuration('timeout', options.timeout, 0))
+  }
+
+  async [Symbol.asyncDispose] (): Promise<void> {
+    await this.stop()
+  }
+
+  #jobOf<Options extends object> (value: T, options: Options): Options & Pick<FlowChild, 'topic' | 'body'> {
+    return { ...options, topic: this.#topic, body: this.#serializer.serialize(value) }
+  }
+
+  #parsed (id: number, status: JobStatus): TaskStatus<Result, Progress> {
+    if (status.isResultDropped === true) {
+      warnOnce(`job ${id} is done, but its result could not be stored; isResultDropped says so`, 'dropped result')
+    }
+    return parsedStatus(status)
+  }
+}

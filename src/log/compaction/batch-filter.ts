@@ -1,0 +1,184 @@
+/**
+ * Decides what becomes of each batch in a compaction round.
+ *
+ * | batch | outcome |
+ * |---|---|
+ * | data | loses superseded records, expired tombstones and its transaction flag |
+ * | aborted data, data below the log start, `put` and `relocated` batches of pending messages | removed |
+ * | compaction entry | removed, because the committed entry that asked for the round supersedes it |
+ * | transaction marker | removed if it lies below `markersBelow` and its producer does not need it |
+ * | any other, and all batches after the range whose keys were mapped | unchanged |
+ *
+ * If the partition still tracks a producer and needs a removed batch's sequence numbers, a `repeated` batch keeps them.
+ */
+import type { Offset } from '../../base/ids.ts'
+import { ControlType } from '../../record/control-types.ts'
+import { forgottenMaxOf } from '../../record/gap-batch.ts'
+import { controlTypeOf, repeatedBatch } from '../../record/hidden-batch.ts'
+import type { KeyedRecords } from '../../record/keyed-records.ts'
+import {
+  baseOffsetOf,
+  clearTransactional,
+  isControl,
+  isTransactional,
+  leaderEpochOf,
+  nextOffsetOf,
+  producerIdOf,
+  stamp
+} from '../../record/record-batch.ts'
+import type { KeyMap } from './key-map.ts'
+import type { Left, MapRequest } from './round.ts'
+import type { SegmentCopy } from './segment-copy.ts'
+
+export class BatchFilter {
+  readonly #request: MapRequest
+  readonly #keys: KeyMap
+  readonly #records: KeyedRecords
+  readonly #mapEnd: number
+  #purgeFrom = Infinity
+  #tombstones = 0
+  #unreadable: Offset | undefined
+
+  constructor (request: MapRequest, keys: KeyMap, records: KeyedRecords, mapEnd: number) {
+    this.#request = request
+    this.#keys = keys
+    this.#records = records
+    this.#mapEnd = mapEnd
+  }
+
+  /** The tombstones, markers and unreadable batch found so far that remain for later compaction rounds. */
+  get left (): Left {
+    return { purgeFrom: this.#purgeFrom, tombstones: this.#tombstones, unreadable: this.#unreadable }
+  }
+
+  /**
+   * Removes a batch whose records are all superseded, in place of {@link pass}. The round verified its checksum when it
+   * mapped the keys, and none of its bytes is copied, so the rest of it need not be read again.
+   * @returns false if the batch must be passed
+   */
+  removeByHeader (header: Uint8Array, copy: SegmentCopy): boolean {
+    if (isControl(header, 0) || this.#isNeeded(header)) return false
+    if (!this.#keys.areAllReplaced(baseOffsetOf(header, 0), nextOffsetOf(header, 0))) return false
+    copy.remove(header, this.#forgottenIn(header))
+    return true
+  }
+
+  /**
+   * Passes what remains of the batch to `copy`. Batches must come in log order, from the log's start.
+   * @returns whether the batch remains as it was
+   */
+  pass (batch: Uint8Array, isAborted: boolean, copy: SegmentCopy): boolean {
+    const rest = baseOffsetOf(batch, 0) >= this.#mapEnd
+      ? batch
+      : isControl(batch, 0)
+      ? this.#restOfControl(batch)
+      : this.#restOfData(batch, isAborted)
+    if (rest === undefined) {
+      copy.remove(batch, this.#forgottenIn(batch))
+      return false
+    }
+    if (rest !== batch) copy.change()
+    copy.keep(rest)
+    return rest === batch
+  }
+
+  #restOfControl (batch: Uint8Array): Uint8Array | undefined {
+    const offset = baseOffsetOf(batch, 0)
+    const { markersBelow } = this.#request
+    switch (controlTypeOf(batch, 0)) {
+      case ControlType.gap:
+      case ControlType.compaction:
+        return undefined
+      case ControlType.put:
+      case ControlType.relocated:
+        return this.#standIn(batch)
+      case ControlType.repeated:
+        return this.#isNeeded(batch) ? batch : undefined
+      case ControlType.abort:
+      case ControlType.commit:
+        if (this.#isNeeded(batch)) return batch
+        if (offset < markersBelow) return undefined
+        this.#hold(offset)
+        return batch
+      default:
+        return batch
+    }
+  }
+
+  #restOfData (batch: Uint8Array, isAborted: boolean): Uint8Array | undefined {
+    // Batches below the log start are removed too. The partition no longer knows which of them were aborted, so they
+    // could be mistaken for committed ones.
+    if (isAborted || nextOffsetOf(batch, 0) <= this.#request.logStartOffset) return this.#standIn(batch)
+    const [base, end] = [baseOffsetOf(batch, 0), nextOffsetOf(batch, 0)]
+    const records = this.#records
+    let rest = batch
+    if (!records.open(batch)) this.#unreadable ??= base as Offset
+    else {
+      this.#removeObsolete(base, end)
+      if (records.removedCount === records.count) return this.#standIn(batch)
+      if (records.removedCount > 0) rest = records.thinned()
+    }
+    if (!isTransactional(rest, 0)) return rest
+    clearTransactional(rest)
+    // A new view tells the caller that the bytes have changed.
+    return rest.subarray()
+  }
+
+  #removeObsolete (base: number, end: number): void {
+    const records = this.#records
+    const keys = this.#keys
+    // Keep all tombstones after an unreadable batch, because that batch may hold the values that they delete.
+    const purgeBelow = this.#unreadable === undefined ? this.#request.purgeBelow : 0
+    const isCovered = keys.covers(base, end)
+    if (!isCovered) keys.prefetch(records)
+    for (let index = 0; index < records.count; index++) {
+      const offset = base + records.offsetDelta(index)
+      if (offset >= this.#mapEnd) return
+      const keyBytes = records.keyBytes(index)
+      if (keyBytes < 0) continue
+      const isReplaced = isCovered
+        ? keys.isReplaced(offset)
+        : keys.get(records.view, records.keyAt(index), keyBytes) > offset
+      if (isReplaced) records.remove(index)
+      else if (!records.hasNullValue(index)) continue
+      else if (offset < purgeBelow) records.remove(index)
+      else {
+        this.#tombstones++
+        this.#hold(offset)
+      }
+    }
+  }
+
+  /**
+   * Records that a tombstone or marker at `offset` remains for a later round to remove. One below `purgeBelow` is not
+   * recorded: this round could not remove it, so it would trigger useless rounds for ever.
+   */
+  #hold (offset: number): void {
+    if (offset >= this.#request.purgeBelow && offset < this.#purgeFrom) this.#purgeFrom = offset
+  }
+
+  #isNeeded (batch: Uint8Array): boolean {
+    return this.#request.producers.get(producerIdOf(batch, 0))?.includes(nextOffsetOf(batch, 0) - 1) === true
+  }
+
+  /**
+   * Returns a placeholder that keeps the sequence numbers of a removed batch; undefined if its producer does not need
+   * them.
+   */
+  #standIn (batch: Uint8Array): Uint8Array | undefined {
+    if (!this.#isNeeded(batch)) return undefined
+    const repeated = repeatedBatch(batch)
+    stamp(repeated, 0, baseOffsetOf(batch, 0), leaderEpochOf(batch, 0))
+    return repeated
+  }
+
+  /**
+   * Returns the producer id of a removed batch if the partition no longer tracks that producer; otherwise -1. For a gap
+   * batch, returns the highest such id among the batches that it replaced.
+   */
+  #forgottenIn (batch: Uint8Array): number {
+    if (controlTypeOf(batch, 0) === ControlType.gap) return forgottenMaxOf(batch, 0)
+    const id = producerIdOf(batch, 0)
+    return id < 0 || this.#request.producers.has(id) ? -1 : id
+  }
+}

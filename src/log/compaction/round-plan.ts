@@ -1,0 +1,41 @@
+/** Chooses the segments that a compaction round reads, and those that it merges into one. */
+import { segmentSpanMax } from '../segments/offset-index.ts'
+import type { Input, Round } from './round.ts'
+import type { Segment } from '../segments/segment.ts'
+
+/**
+ * The limit on segments that are merged into one. It bounds the time for which replacing them delays the log's other
+ * work on its files.
+ */
+const inputsMax = 100
+
+/** Returns the segments that overlap `[from, to)`. They must be closed. */
+export function inputsIn (segments: readonly Segment[], from: number, to: number, { filed }: Round): Input[] {
+  const inputs: Input[] = []
+  let pair = 0
+  for (let index = 0; segments[index]!.base < to; index++) {
+    const { base, size } = segments[index]!
+    const end = segments[index + 1]!.base
+    while (pair < filed.length && filed[pair + 1]! <= base) pair += 2
+    if (end > from) inputs.push({ base, end, size, hasAborted: pair < filed.length && filed[pair]! < end })
+  }
+  return inputs
+}
+
+/**
+ * Returns how many of the leading segments in `inputs` are merged into one copy. A segment with an `.aborted` file is
+ * copied alone, so that the file stays valid.
+ *
+ * @param canJoin  whether the segment at this index may be merged with its successor
+ */
+export function mergedCount (inputs: readonly Input[], bytesMax: number, canJoin: (index: number) => boolean): number {
+  const first = inputs[0]!
+  let bytes = first.size
+  let count = 1
+  for (; count < Math.min(inputs.length, inputsMax) && !first.hasAborted && canJoin(count - 1); count++) {
+    const { size, end, hasAborted } = inputs[count]!
+    bytes += size
+    if (hasAborted || bytes > bytesMax || end - first.base > segmentSpanMax) break
+  }
+  return count
+}

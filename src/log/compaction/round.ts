@@ -1,0 +1,148 @@
+/** The plain data of a compaction round: what the log's owner requests, the steps of the cleaner, and the outcome. */
+import type { Offset } from '../../base/ids.ts'
+import type { Cleaned } from './cleaned-file.ts'
+import type { LogDamage } from '../recovery/recovery.ts'
+import type { Output } from './segment-swap.ts'
+
+/** The parameters of a compaction round. The log keeps the object until the round ends, so it must not change. */
+export interface Round {
+  /** The round compacts the records below this committed offset. */
+  readonly cleanTo: Offset
+  /**
+   * Only segments that lie wholly below this offset are read or rewritten. All transactions below it must have ended,
+   * and the aborted ones must be in `.aborted` files. The log caps it at the end of its closed segments, its high
+   * watermark and `keptFrom`.
+   */
+  readonly limit: number
+  /**
+   * Tombstones and transaction markers below this offset are removed. The log caps it at the end of the part that
+   * earlier rounds compacted, and for markers also at the offset of its oldest snapshot.
+   */
+  readonly purgeBelow: number
+  /** The (base, end) pairs of the offset ranges whose aborted transactions are in `.aborted` files. */
+  readonly filed: readonly number[]
+  /**
+   * For each producer that the partition still tracks, the last offsets of the batches and markers that are needed to
+   * rebuild its state. Compaction keeps each of these, or a placeholder with its sequence numbers.
+   */
+  readonly producers: ReadonlyMap<number, readonly number[]>
+  /**
+   * Whether retention also deletes from this log. If so, a segment with records is not merged with newer ones, because
+   * its records might then never expire.
+   */
+  readonly expires: boolean
+  /**
+   * The number of bytes that the round must leave free on the disk. The cleaner's own minimum applies if it is higher.
+   */
+  readonly freeBytesMin: number
+}
+
+export type RoundOutcome =
+  {
+    readonly state: 'done'
+    /** Whether the key map filled up, so that another round must follow. */
+    readonly isPartial: boolean
+    readonly keys: number
+    /** The total size of the segments that the round processed, before and after compaction. */
+    readonly bytesBefore: number
+    readonly bytesAfter: number
+    /** The offset of the first batch whose records cannot be read, if any. No tombstone after it is removed. */
+    readonly unreadable: Offset | undefined
+    readonly tookMs: number
+  } |
+  /** The owner stopped the round, or the log was reset. */
+  { readonly state: 'stopped' } |
+  /**
+   * The disk lacks space for a copy. For a while, further rounds end immediately with this state, unless the free space
+   * or `cleanTo` grows.
+   */
+  { readonly state: 'full' } |
+  /** A segment is damaged. No further round starts while it is in the log. */
+  { readonly state: 'damaged', readonly damage: LogDamage } |
+  { readonly state: 'failed', readonly error: unknown }
+
+/** A compacted segment that has replaced one or more segments of the log. */
+export interface Swapped {
+  readonly base: Offset
+  readonly end: Offset
+  /** If false, the segment has no `.aborted` file any more, and needs none. */
+  readonly hasAborted: boolean
+}
+
+/** A closed segment that a round reads. */
+export interface Input {
+  readonly base: Offset
+  readonly end: Offset
+  readonly size: number
+  readonly hasAborted: boolean
+}
+
+/**
+ * The request for the first step of a compaction round, which maps each key in `[from, to)` to its newest offset. The
+ * other fields apply to all segment copies of the round.
+ */
+export interface MapRequest extends Pick<Round, 'producers' | 'purgeBelow' | 'freeBytesMin'> {
+  readonly directory: string
+  /** The segments that overlap `[from, to)`. */
+  readonly inputs: readonly Input[]
+  readonly from: Offset
+  readonly to: Offset
+  readonly logStartOffset: Offset
+  readonly markersBelow: number
+  readonly indexIntervalBytes: number
+}
+
+export interface Mapped {
+  readonly state: 'mapped'
+  /** The offset of the first record that did not fit into the map, or the requested end. */
+  readonly end: Offset
+  readonly keys: number
+}
+
+/** The tombstones, markers and unreadable batch that a round has found so far and left for later rounds. */
+export interface Left extends Pick<Cleaned, 'purgeFrom' | 'tombstones'> {
+  readonly unreadable: Offset | undefined
+}
+
+export interface Copied extends Left {
+  readonly state: 'copied'
+  /** Describes the synced file `<base>.log.new`. Undefined if nothing changed, in which case there is no such file. */
+  readonly output: Output | undefined
+}
+
+/**
+ * The expected ways in which a compaction step can end early. They are plain data and not exceptions, because they are
+ * sent between threads.
+ */
+export type Interrupted = Extract<RoundOutcome, { state: 'stopped' | 'full' | 'damaged' }>
+
+/** Is thrown inside a compaction step to end it early. The step catches it and returns its `outcome`. */
+export class Interruption extends Error {
+  readonly outcome: Interrupted
+
+  constructor (outcome: Interrupted) {
+    super(outcome.state)
+    this.outcome = outcome
+  }
+}
+
+/**
+ * One byte of shared memory. Setting it to 1 makes the running compaction step end soon, on whichever thread it runs.
+ */
+export type StopFlag = Uint8Array
+
+/** Runs the steps of one compaction round, one at a time and on any thread. It keeps the key map between the steps. */
+export interface CleanerTurn {
+  /** @throws if I/O fails */
+  map(request: MapRequest): Promise<Mapped | Interrupted>
+  /** Compacts adjacent segments into one file. Copies must go oldest first. @throws if I/O fails */
+  copy(inputs: readonly Input[]): Promise<Copied | Interrupted>
+  /** Frees the key map, and lets the next round run. It never throws. */
+  end(): Promise<void>
+}
+
+/**
+ * Waits until a compaction round may run, and returns the object that runs its steps. Returns undefined soon after
+ * `stop` is set.
+ */
+export type Cleaner = (stop: StopFlag) => Promise<CleanerTurn | undefined>

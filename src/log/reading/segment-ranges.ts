@@ -1,0 +1,253 @@
+/**
+ * Lends ranges of segment files, which the kernel sends to a socket without a copy. Batch headers are read to find
+ * the exact range, and the batches in it that a client must not see. If the plan rules those out, only the headers at
+ * both ends are read. If a batch must be left out, or anything is in doubt, there is no range and the caller copies.
+ *
+ * ```
+ *  position   start                                 landmark
+ *     [ below | first | ....... not read ......... | batch | batch | too much ]
+ * ```
+ * A damaged header that is not read reaches the client, as damaged records always do, and fails the client's checks.
+ *
+ * A range keeps its file open, so retention, compaction and repair, which unlink or replace files, do not affect it.
+ */
+import { assert } from '../../base/assert.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  batchMagic,
+  crcOf,
+  isHidden,
+  leaderEpochOf,
+  magicOf,
+  nextOffsetOf
+} from '../../record/record-batch.ts'
+import type { DiskDone } from '../../disk/disk.ts'
+import { AbortedBatches } from '../aborted-range.ts'
+import type { ReadBuffers, ReadLease } from './read-buffers.ts'
+import type { ReadPlan } from './read-plan.ts'
+import type { OpenFile } from './segment-reading.ts'
+
+/** A smaller range costs more in system calls than its copy does. */
+export const rangeBytesMin = 64 * 1024
+/** Reading the headers of smaller batches costs as much as copying them. A few markers are tolerated. */
+const averageBatchBytesMin = 8 * 1024
+const smallBatchesMax = 4
+/** A range ends after this many batches from its landmark on, even if more would fit. */
+const endBatchesMax = 8
+/** The kernel caches and evicts long runs of pages, so one byte in this many shows whether a range is cached. */
+const sampleBytes = 256 * 1024
+/** The size of a piece that is copied because it may not be cached, and of one that only waits for a full socket. */
+const pieceBytesMax = 64 * 1024
+const waitingPieceBytes = 1024
+
+/** The port to the kernel's page cache; see `linux/page-cache.ts`. Files and sockets are descriptors. */
+export interface CachedFiles {
+  peek(file: number, position: number, bytesMin: number): Uint8Array | undefined
+  send(file: number, socket: number, position: number, bytes: number): number
+  sendAhead(socket: number, bytes: Uint8Array): number
+}
+
+/** The file's last batch in a range. If it is still in its place, so are all batches before it. */
+interface LastBatch {
+  position: number
+  nextOffset: number
+  term: number
+  crc: number
+}
+
+export interface RangeParts {
+  readonly cache: CachedFiles
+  readonly buffers: ReadBuffers
+  /** The most files that ranges may keep open. Clients that do not read would otherwise use up the descriptors. */
+  readonly filesMax: number
+  /** Ends the use of a file that a range has taken over. */
+  unuse(open: OpenFile): void
+}
+
+export class SegmentRanges {
+  readonly parts: RangeParts
+  /** The number of unreleased ranges of each file. */
+  readonly #lent = new Map<OpenFile, number>()
+
+  constructor (parts: RangeParts) {
+    this.parts = parts
+  }
+
+  /**
+   * Returns the batches that the plan requests as a range, which takes over the caller's use of the file.
+   * @param position  the position of a batch at or before the one that contains the plan's offset
+   */
+  find (
+    open: OpenFile,
+    plan: ReadPlan,
+    position: number,
+    maxBytes: number,
+    minOneBatch: boolean
+  ): SegmentRange | undefined {
+    const { fd } = open.file
+    const end = plan.position + plan.bytes
+    if (fd === undefined || end - position < rangeBytesMin || maxBytes < rangeBytesMin) return undefined
+    // The kernel reads the pages after the call has returned, and uncommitted batches may be overwritten by then.
+    if (!plan.visibleOnly || plan.endOffset > plan.highWatermark) return undefined
+    const lent = this.#lent.get(open) ?? 0
+    if (lent === 0 && this.#lent.size >= this.parts.filesMax) return undefined
+
+    const aborted = plan.aborted!.length === 0 ? undefined : new AbortedBatches(plan.aborted!)
+    const last: LastBatch = { position, nextOffset: -1, term: 0, crc: 0 }
+    const landmark = aborted === undefined ? landmarkOf(open, plan, position + maxBytes) : 0
+    let start = position
+    let at = position
+    let countMax = Infinity
+    let peekedAt = position
+    for (let count = 0; count < countMax && end - at >= batchHeaderBytes && last.nextOffset < plan.endOffset; count++) {
+      if (count > smallBatchesMax + (at - position) / averageBatchBytesMin) return undefined
+      const header = this.parts.cache.peek(fd, at, batchHeaderBytes)
+      if (header === undefined || magicOf(header, 0) !== batchMagic) return undefined
+      peekedAt = at
+      const size = batchBytesOf(header, 0)
+      if (size < batchHeaderBytes || at + size > end) return undefined
+      const nextOffset = nextOffsetOf(header, 0)
+      if (at === start && nextOffset <= plan.offset) {
+        start = at += size
+        continue
+      }
+      if (at === start && baseOffsetOf(header, 0) > plan.offset) return undefined
+      if (baseOffsetOf(header, 0) >= plan.endOffset) break
+      if (at + size - start > maxBytes && !(at === start && minOneBatch)) break
+      if (isHidden(header, 0) || aborted?.has(header, 0) === true) return undefined
+      last.position = at
+      last.nextOffset = nextOffset
+      last.term = leaderEpochOf(header, 0)
+      last.crc = crcOf(header, 0)
+      at += size
+      if (at < landmark && landmark - start < maxBytes) {
+        at = landmark
+        countMax = count + 1 + endBatchesMax
+      }
+    }
+    // If the batch at the landmark was not accepted, nothing shows that a batch ends there.
+    if (countMax < Infinity && last.position < landmark) return undefined
+    if (at - start < rangeBytesMin) return undefined
+    // The header that follows the range shows as well as its last byte that the file has all of it.
+    if (peekedAt < at && this.parts.cache.peek(fd, at - 1, 1) === undefined) return undefined
+    this.#lent.set(open, lent + 1)
+    return new SegmentRange(this, open, start, at - start, last)
+  }
+
+  /** Called by a range when it is released. */
+  released (open: OpenFile): void {
+    const lent = this.#lent.get(open)! - 1
+    if (lent === 0) this.#lent.delete(open)
+    else this.#lent.set(open, lent)
+    this.parts.unuse(open)
+  }
+}
+
+/** Returns the position up to which headers need not be read; 0 if all must be. */
+function landmarkOf (open: OpenFile, plan: ReadPlan, positionEnd: number): number {
+  if (plan.landmark === undefined) return 0
+  return plan.indexed ? plan.landmark : open.index!.landmark(positionEnd, plan.endOffset)
+}
+
+/** Whole batches in an open segment file. It is its own lease, and implements the network layer's `FileRange`. */
+export class SegmentRange {
+  readonly position: number
+  readonly length: number
+  readonly #ranges: SegmentRanges
+  readonly #open: OpenFile
+  readonly #last: LastBatch
+  /** After the release, the file may be closed and its descriptor number may belong to another file. */
+  #isReleased = false
+  /** Whether the last {@link sendTo} found its bytes cached. */
+  #wasReady = false
+
+  constructor (ranges: SegmentRanges, open: OpenFile, position: number, length: number, last: LastBatch) {
+    this.#ranges = ranges
+    this.#open = open
+    this.position = position
+    this.length = length
+    this.#last = last
+  }
+
+  get bytes (): this {
+    return this
+  }
+
+  /** The offset after the last batch. */
+  get nextOffset (): number {
+    return this.#last.nextOffset
+  }
+
+  sendAhead (socket: number, bytes: Uint8Array): number {
+    return this.#ranges.parts.cache.sendAhead(socket, bytes)
+  }
+
+  /** Sends `bytes` from `at` on, as far as neither the socket nor the disk makes it wait. @returns how many */
+  sendTo (socket: number, at: number, bytes: number): number {
+    this.#wasReady = this.#isReady(at, bytes)
+    if (!this.#wasReady) return 0
+    return this.#ranges.parts.cache.send(this.#open.file.fd!, socket, this.position + at, bytes)
+  }
+
+  /** Copies some bytes from `at` on. `done` may be called before this returns. */
+  read (at: number, done: (piece: ReadLease | Error) => void): void {
+    const { buffers } = this.#ranges.parts
+    const { file } = this.#open
+    const wanted = Math.min(this.length - at, this.#wasReady ? waitingPieceBytes : pieceBytesMax)
+    const buffer = buffers.take(wanted, false)
+    const into = buffer.bytes.subarray(0, wanted)
+    const finish = (error: Error | undefined, isIntact: boolean): void => {
+      if (error === undefined && isIntact) return done(buffers.lease(buffer, 0, into.length))
+      buffers.give(buffer)
+      done(error ?? new Error(`${file.path} was truncated`))
+    }
+    if (this.#isReady(at, into.length)) {
+      let count: number
+      try {
+        count = file.readNow(into, this.position + at)
+      } catch (error) {
+        return finish(error as Error, false)
+      }
+      return finish(undefined, count === into.length)
+    }
+    const header = new Uint8Array(batchHeaderBytes)
+    const onHeader: DiskDone = error => finish(error, this.#isLast(header))
+    file.read(into, this.position + at, (error, count) => {
+      if (error !== undefined || count < into.length || this.#isReleased) finish(error, false)
+      else file.read(header, this.#last.position, onHeader)
+    })
+  }
+
+  release (): void {
+    assert(!this.#isReleased, 'a lease is released once')
+    this.#isReleased = true
+    this.#ranges.released(this.#open)
+  }
+
+  /**
+   * Whether the bytes are cached and unchanged. A slow client may leave the range waiting for minutes. Meanwhile the
+   * pages can be evicted, and a replica can even lose committed batches if a majority lost power without syncing.
+   */
+  #isReady (at: number, bytes: number): boolean {
+    assert(!this.#isReleased, 'a released range is not read')
+    const { cache } = this.#ranges.parts
+    const fd = this.#open.file.fd!
+    const start = this.position + at
+    const end = start + bytes
+    const headerAt = this.#last.position
+    // The last header must be read anyway, so it serves as the last sample if it lies near the end.
+    const isSample = headerAt >= Math.max(start, end - pieceBytesMax) && headerAt < end
+    for (let sample = isSample ? headerAt - sampleBytes : end - 1; sample >= start; sample -= sampleBytes) {
+      if (cache.peek(fd, sample, 1) === undefined) return false
+    }
+    const header = cache.peek(fd, headerAt, batchHeaderBytes)
+    return header !== undefined && this.#isLast(header)
+  }
+
+  #isLast (header: Uint8Array): boolean {
+    const { nextOffset, term, crc } = this.#last
+    return nextOffsetOf(header, 0) === nextOffset && leaderEpochOf(header, 0) === term && crcOf(header, 0) === crc
+  }
+}

@@ -1,0 +1,236 @@
+/** One read of a {@link SegmentReader}, which finds the whole batches that a plan requests in an open file. */
+import type { DiskFile } from '../../disk/disk.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  batchMagic,
+  isHidden,
+  magicOf,
+  nextOffsetOf
+} from '../../record/record-batch.ts'
+import { AbortedBatches } from '../aborted-range.ts'
+import { PassedBatches } from './passed-batches.ts'
+import { type ReadBuffer, type ReadBuffers, type ReadLease, unpooledLease } from './read-buffers.ts'
+import type { Paced, ReadPace } from './read-pace.ts'
+import type { ReadPlan } from './read-plan.ts'
+import type { OffsetIndex } from '../segments/offset-index.ts'
+import type { AbortedRanges } from '../aborted-ranges.ts'
+import { replacedError } from './stale-plans.ts'
+
+/**
+ * The number of bytes to read beyond `maxBytes`, because the start position may lie an index interval before the wanted
+ * batch.
+ */
+export const slackBytes = 16384
+/**
+ * The size limit of a synchronous read; larger reads go to libuv's pool. It covers the 1 MiB per partition that most
+ * clients request, plus a few small reads to skip batches that clients must not see.
+ */
+const hereBytesMax = (1 << 20) + 5 * slackBytes
+/** A read ends when it has skipped this many bytes without finding a batch for the client. */
+const passedBytesMax = 4 << 20
+
+/**
+ * The callback of a read. `lease` is undefined if there is no batch, or none that fits within `maxBytes`. `position` is
+ * the file position of the lease's first byte, which is useful to readers that omit no batches. It is
+ * `stalePosition` if the plan's file has been replaced or removed.
+ */
+export type ReadDone = (error: Error | undefined, lease: ReadLease | undefined, position: number) => void
+
+export interface OpenFile extends Paced {
+  readonly key: string
+  readonly fileId: number
+  readonly file: DiskFile
+  /**
+   * The index of a closed segment, loaded on demand, with the version and size from the plan that loaded it. A plan
+   * with other values means that the file was truncated and rewritten since.
+   */
+  index: OffsetIndex | undefined
+  indexVersion: number
+  indexedBytes: number
+  /** The aborted ranges of a closed segment, loaded when a plan refers to their file, with that plan's version. */
+  aborted: AbortedRanges | undefined
+  abortedVersion: number
+  /** The number of reads that use the file or are about to. The descriptor stays open for them even after eviction. */
+  users: number
+  /** The reader's use counter at this file's last use. The file with the lowest value is evicted first. */
+  lastUse: number
+  /** The (offset, position) pairs at which recent reads ended, so that sequential readers resume exactly there. */
+  readonly hints: Float64Array
+  nextHint: number
+  closing: boolean
+}
+
+/** The part of the {@link SegmentReader} to which a read reports its end. */
+interface Reader {
+  finished(open: OpenFile, plan: ReadPlan, nextOffset: number, nextPosition: number): void
+  failed(error: Error, path: string, plan: ReadPlan, done: ReadDone): void
+}
+
+/**
+ * One read in flight. It usually takes one file read, and more if the wanted batch lies further on or is larger than
+ * requested.
+ */
+export class Reading {
+  readonly #reader: Reader
+  readonly #buffers: ReadBuffers
+  readonly #pace: ReadPace
+  readonly #open: OpenFile
+  readonly #plan: ReadPlan
+  readonly #aborted: AbortedBatches | undefined
+  readonly #end: number
+  readonly #maxBytes: number
+  readonly #minOneBatch: boolean
+  readonly #done: ReadDone
+  #position: number
+  #buffer: ReadBuffer | undefined
+  #wanted = 0
+  /** The number of bytes that this read has fetched so far while skipping batches that the client must not see. */
+  #searchedBytes = 0
+  #startMs = 0
+  /** The hidden and aborted batches before the first batch for the client, if there are any. */
+  #passed: PassedBatches | undefined
+
+  constructor (
+    reader: Reader,
+    buffers: ReadBuffers,
+    pace: ReadPace,
+    open: OpenFile,
+    plan: ReadPlan,
+    position: number,
+    end: number,
+    maxBytes: number,
+    minOneBatch: boolean,
+    done: ReadDone
+  ) {
+    this.#reader = reader
+    this.#buffers = buffers
+    this.#pace = pace
+    this.#open = open
+    this.#plan = plan
+    const aborted = plan.aborted!
+    this.#aborted = aborted.length === 0 ? undefined : new AbortedBatches(aborted)
+    this.#position = position
+    this.#end = end
+    this.#maxBytes = maxBytes
+    this.#minOneBatch = minOneBatch
+    this.#done = done
+  }
+
+  /**
+   * Reads `wanted` bytes from the current position. `exactly` means that fewer bytes would be useless, so the buffer
+   * may exceed the memory limit.
+   */
+  start (wanted: number, exactly = false): void {
+    this.#buffer = this.#buffers.take(wanted, exactly)
+    this.#wanted = Math.min(wanted, this.#buffer.bytes.length)
+    const into = this.#buffer.bytes.subarray(0, this.#wanted)
+    this.#startMs = this.#pace.nowMs
+    if (
+      this.#searchedBytes + this.#wanted > hereBytesMax || !this.#pace.isHere(this.#open, this.#plan.hot, this.#startMs)
+    ) {
+      this.#open.file.read(into, this.#position, this.#onRead)
+      return
+    }
+    let count = 0
+    try {
+      count = this.#open.file.readNow(into, this.#position)
+    } catch (error) {
+      return this.#finish(error as Error)
+    }
+    this.#pace.note(this.#open, this.#startMs, true)
+    this.#handle(count)
+  }
+
+  readonly #onRead = (error: Error | undefined, count: number): void => {
+    if (error !== undefined) return this.#finish(error)
+    this.#pace.note(this.#open, this.#startMs, false)
+    this.#handle(count)
+  }
+
+  /** Finds the requested whole batches in the bytes that were read. */
+  #handle (count: number): void {
+    const { offset, endOffset } = this.#plan
+    const bytes = this.#buffer!.bytes
+    let at = 0
+    let size = 0
+    for (;; at += size) {
+      if (count - at < batchHeaderBytes) {
+        const left = this.#end - this.#position - at
+        if (at === 0 || count < this.#wanted || left < batchHeaderBytes) return this.#finish(undefined)
+        if (this.#passed !== undefined) this.#searchedBytes += count
+        // In a run of large hidden batches, read only the headers and skip the bodies.
+        return this.#again(
+          at,
+          Math.min(at > count && this.#passed !== undefined ? slackBytes : this.#maxBytes + slackBytes, left),
+          false
+        )
+      }
+      if (magicOf(bytes, at) !== batchMagic || batchBytesOf(bytes, at) < batchHeaderBytes) {
+        return this.#finish(undefined)
+      }
+      size = batchBytesOf(bytes, at)
+      if (nextOffsetOf(bytes, at) <= offset) continue
+      // The read started past the wanted offset. File ids can be reused, so the start position may have come from a
+      // file that has since been replaced. Continuing would skip records.
+      if (this.#passed === undefined && baseOffsetOf(bytes, at) > offset) {
+        return this.#finish(replacedError(this.#open.key))
+      }
+      if (baseOffsetOf(bytes, at) >= endOffset) return this.#finish(undefined)
+      if (!this.#isLeftOut(bytes, at)) break
+      this.#passed ??= new PassedBatches(offset)
+      this.#passed.add(bytes, at, this.#position + at)
+      if (this.#passed.bytes >= passedBytesMax) return this.#finish(undefined)
+    }
+    if (size > this.#maxBytes && !this.#minOneBatch) return this.#finish(undefined)
+    if (at + size > count) {
+      if (this.#position + at + size > this.#end) return this.#finish(undefined)
+      const wanted = this.#buffer!.sizeClass < 0 ? size : Math.max(size, this.#maxBytes)
+      return this.#again(at, Math.min(wanted, this.#end - this.#position - at), true)
+    }
+    const start = at
+    let end = at
+    /** The start of the last returned batch after it was moved down, and its end before the move. */
+    let last = at
+    let lastEnd = at
+    do {
+      if (!this.#isLeftOut(bytes, at)) {
+        if (end < at) bytes.copyWithin(end, at, at + size)
+        last = end
+        end += size
+        lastEnd = at + size
+      }
+      at += size
+      if (count - at < batchHeaderBytes || magicOf(bytes, at) !== batchMagic) break
+      size = batchBytesOf(bytes, at)
+    } while (
+      size >= batchHeaderBytes && at + size <= count && end + size - start <= this.#maxBytes &&
+      baseOffsetOf(bytes, at) < endOffset
+    )
+    this.#reader.finished(this.#open, this.#plan, nextOffsetOf(bytes, last), this.#position + lastEnd)
+    this.#done(undefined, this.#buffers.lease(this.#buffer!, start, end), this.#position + start)
+  }
+
+  /** Whether the batch must be omitted for a client, because it is a broker-only control batch or was aborted. */
+  #isLeftOut (bytes: Uint8Array, at: number): boolean {
+    return this.#plan.visibleOnly &&
+      (isHidden(bytes, at) || (this.#aborted !== undefined && this.#aborted.has(bytes, at)))
+  }
+
+  #again (at: number, wanted: number, exactly: boolean): void {
+    this.#buffers.give(this.#buffer!)
+    this.#buffer = undefined
+    this.#position += at
+    this.start(wanted, exactly)
+  }
+
+  /** Ends a read that failed or found no visible batch. */
+  #finish (error: Error | undefined): void {
+    if (this.#buffer !== undefined) this.#buffers.give(this.#buffer)
+    const passed = error === undefined ? this.#passed : undefined
+    this.#reader.finished(this.#open, this.#plan, passed?.end ?? -1, passed?.endPosition ?? 0)
+    if (error !== undefined) return this.#reader.failed(error, this.#open.key, this.#plan, this.#done)
+    this.#done(undefined, passed && unpooledLease(passed.abortMarker() ?? new Uint8Array(0), passed), 0)
+  }
+}

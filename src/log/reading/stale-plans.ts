@@ -1,0 +1,41 @@
+/**
+ * Tells a stale read plan from a real fault. Compaction or retention may replace or remove a file after a read was
+ * planned, which is no error: the next plan names the new file. If plans keep naming a file that is not there, the log
+ * is damaged.
+ */
+import type { Clock } from '../../base/clock.ts'
+import { errorCode, isMissing } from '../../disk/disk.ts'
+import type { ReadPlan } from './read-plan.ts'
+
+/** The position that a read reports if its plan was stale. It then has neither an error nor batches. */
+export const stalePosition = -1
+/**
+ * For this long after the first miss, a missing or replaced file is blamed on an outdated read plan. After that it
+ * counts as an error.
+ */
+const staleMsMax = 5000
+const filesMax = 1000
+
+export const replacedError = (path: string): Error =>
+  Object.assign(new Error(`${path} does not hold the batches that the log expects`), { code: 'ESTALE' })
+
+export class StalePlans {
+  readonly #clock: Clock
+  /** For each version of a file, the time at which a read first found it missing or replaced, oldest first. */
+  readonly #missedMs = new Map<string, number>()
+
+  constructor (clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Whether the error of a read means only that its plan was stale. */
+  explain (error: unknown, path: string, { fileId, version }: ReadPlan): boolean {
+    if (!isMissing(error) && errorCode(error) !== 'ESTALE') return false
+    const key = `${path} ${fileId} ${version}`
+    const nowMs = this.#clock.monotonicMs()
+    const firstMs = this.#missedMs.get(key) ?? nowMs
+    this.#missedMs.set(key, firstMs)
+    if (this.#missedMs.size > filesMax) this.#missedMs.delete(this.#missedMs.keys().next().value!)
+    return nowMs - firstMs <= staleMsMax
+  }
+}

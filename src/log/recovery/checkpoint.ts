@@ -1,0 +1,203 @@
+/**
+ * The checkpoint records what recovery may rely on: how far the log is on disk, the high watermark and the log start
+ * offset. Each log has one small file with two slots that are written alternately, so a torn write leaves one intact.
+ * The file need not be synced, because an older checkpoint only makes recovery scan more.
+ *
+ * A slot has 512 bytes, big-endian:
+ * ```
+ *   0 magic 'RMQc' u32 | 4 format version u32 | 8 sequence f64
+ *  16 durable offset f64 | 24 its segment's base f64 | 32 that segment's size f64
+ *  40 written offset f64 | 48 its segment's base f64 | 56 that segment's size f64
+ *  64 high watermark f64 | 72 log start offset f64
+ *  80 largest timestamp of the written segment f64 | 88 its offset f64 | 96 index entries below `written` f64
+ * 104 boot id hash u32 | 108 flags u32: 1 = ordered | 112 crc32c of 0..112 u32
+ * 116 start time of the written segment f64 | 124 crc32c of 0..124 u32
+ * 128 visible start f64 | 136 visible end of the high watermark f64 | 144 sequence f64
+ * 152 start of the longest hidden run f64 | 160 its end f64, 0: none | 168 crc32c of 128..168 u32
+ * ```
+ * The log below `durable` was synced. The log below `written` was handed to the operating system, so recovery reports
+ * a loss if it ends earlier. Version 0.2 added the fields from 116 on, and 0.3 those from 128 on. Earlier versions
+ * overwrite only the beginning of a slot, so the last fields count only if they have the slot's sequence.
+ */
+import { join } from 'node:path'
+import { crc32c } from '../../base/encoding/crc32c.ts'
+import type { Offset } from '../../base/ids.ts'
+import type { Disk, DiskFile } from '../../disk/disk.ts'
+import { readWhole, replaceWhole, syncFile, writeAt } from '../../disk/checked-file.ts'
+import type { HiddenRun } from '../../record/control-record.ts'
+
+const magic = 0x524d5163
+const formatVersion = 1
+const slotBytes = 512
+const requiredBytes = 116
+const visibleAt = 128
+const usedBytes = 172
+
+/** A point in the log: an exclusive end offset, the segment in which it lies, and that segment's size at that point. */
+export interface LogPoint {
+  readonly offset: Offset
+  readonly segmentBase: Offset
+  readonly segmentSize: number
+}
+
+export interface CheckpointState {
+  readonly durable: LogPoint
+  readonly written: LogPoint
+  readonly highWatermark: Offset
+  readonly logStartOffset: Offset
+  /**
+   * Whether each write was synced before the next began (flush mode `always`). If so, invalid bytes before a later
+   * write are damage, not a torn tail.
+   */
+  readonly ordered: boolean
+  /** This and the next two fields describe the segment that contains `written`, so that recovery need not scan it. */
+  readonly maxTimestamp: number
+  readonly maxTimestampOffset: Offset
+  readonly indexEntries: number
+  /**
+   * The time at which the segment that contains `written` began, so that restarts do not postpone its roll. Undefined
+   * in checkpoints of earlier versions.
+   */
+  readonly firstMs?: number | undefined
+  /** The visible ends of the log start and of the high watermark. Undefined in checkpoints of earlier versions. */
+  readonly visible?: { readonly start: Offset, readonly end: Offset } | undefined
+  /** See {@link HiddenRuns.longest}. It is saved only together with `visible`. */
+  readonly longestRun?: HiddenRun | undefined
+}
+
+export function checkpointPath (directory: string): string {
+  return join(directory, 'checkpoint')
+}
+
+/** Returns a hash that identifies this boot of the machine. 0 means unknown, and never counts as the same boot. */
+export function bootHash (bootId: string | undefined): number {
+  return bootId === undefined ? 0 : crc32c(new TextEncoder().encode(bootId))
+}
+
+export class Checkpoint {
+  readonly #disk: Disk
+  readonly #directory: string
+  readonly #boot: number
+  #sequence: number
+  #file: DiskFile | undefined
+
+  constructor (disk: Disk, directory: string, boot: number, sequence: number) {
+    this.#disk = disk
+    this.#directory = directory
+    this.#boot = boot
+    this.#sequence = sequence
+  }
+
+  /** Writes the state into the older slot. Calls must not overlap. */
+  async write (state: CheckpointState, sync: boolean): Promise<void> {
+    const sequence = this.#sequence + 1
+    const bytes = new Uint8Array(usedBytes)
+    const view = new DataView(bytes.buffer)
+    view.setUint32(0, magic)
+    view.setUint32(4, formatVersion)
+    const fields = [
+      sequence,
+      state.durable.offset,
+      state.durable.segmentBase,
+      state.durable.segmentSize,
+      state.written.offset,
+      state.written.segmentBase,
+      state.written.segmentSize,
+      state.highWatermark,
+      state.logStartOffset,
+      state.maxTimestamp,
+      state.maxTimestampOffset,
+      state.indexEntries
+    ]
+    fields.forEach((field, index) => view.setFloat64(8 + index * 8, field))
+    view.setUint32(104, this.#boot)
+    view.setUint32(108, state.ordered ? 1 : 0)
+    view.setUint32(112, crc32c(bytes.subarray(0, 112)))
+    view.setFloat64(116, state.firstMs ?? Infinity)
+    view.setUint32(124, crc32c(bytes.subarray(0, 124)))
+    if (state.visible !== undefined) {
+      view.setFloat64(128, state.visible.start)
+      view.setFloat64(136, state.visible.end)
+      view.setFloat64(144, sequence)
+      view.setFloat64(152, state.longestRun?.start ?? 0)
+      view.setFloat64(160, state.longestRun?.end ?? 0)
+      view.setUint32(168, crc32c(bytes.subarray(visibleAt, 168)))
+    }
+    const path = checkpointPath(this.#directory)
+    // The file appears only once its block is on disk, so that after a failed sync it is enough to write a slot again.
+    if (this.#sequence === 0) await replaceWhole(this.#disk, path, [new Uint8Array(slotBytes), bytes])
+    else {
+      const file = this.#file ??= await this.#disk.open(path, 'write')
+      const write = (): Promise<void> => writeAt(file, [bytes], (sequence % 2) * slotBytes, false)
+      await write()
+      // The first sync may only report that the kernel failed to write an earlier checkpoint, long ago.
+      if (sync) await syncFile(file).catch(() => write().then(() => syncFile(file)))
+    }
+    this.#sequence = sequence
+  }
+
+  async close (): Promise<void> {
+    const file = this.#file
+    this.#file = undefined
+    await file?.close()
+  }
+}
+
+function readSlot (bytes: Uint8Array): { sequence: number, boot: number, state: CheckpointState } | undefined {
+  if (bytes.length < requiredBytes) return undefined
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  if (view.getUint32(0) !== magic || view.getUint32(4) > formatVersion) return undefined
+  if (crc32c(bytes.subarray(0, 112)) !== view.getUint32(112)) return undefined
+  const hasFirstMs = bytes.length >= visibleAt && crc32c(bytes.subarray(0, 124)) === view.getUint32(124)
+  const hasVisible = bytes.length >= usedBytes && crc32c(bytes.subarray(visibleAt, 168)) === view.getUint32(168) &&
+    view.getFloat64(144) === view.getFloat64(8)
+  const offset = (at: number): Offset => view.getFloat64(at) as Offset
+  return {
+    sequence: view.getFloat64(8),
+    boot: view.getUint32(104),
+    state: {
+      durable: { offset: offset(16), segmentBase: offset(24), segmentSize: view.getFloat64(32) },
+      written: { offset: offset(40), segmentBase: offset(48), segmentSize: view.getFloat64(56) },
+      highWatermark: offset(64),
+      logStartOffset: offset(72),
+      ordered: (view.getUint32(108) & 1) === 1,
+      maxTimestamp: view.getFloat64(80),
+      maxTimestampOffset: offset(88),
+      indexEntries: view.getFloat64(96),
+      firstMs: hasFirstMs ? view.getFloat64(116) : undefined,
+      visible: hasVisible ? { start: offset(128), end: offset(136) } : undefined,
+      longestRun: hasVisible && offset(160) > 0 ? { start: offset(152), end: offset(160) } : undefined
+    }
+  }
+}
+
+export interface FoundCheckpoint {
+  readonly state: CheckpointState
+  readonly sequence: number
+  /**
+   * How far the log can be trusted: `written` if every write was made durable and the machine has not rebooted since,
+   * otherwise `durable`. Unsynced data can vanish without a reboot, if the kernel failed to write it.
+   */
+  readonly trusted: LogPoint
+  readonly sameBoot: boolean
+}
+
+/** Returns the newest valid checkpoint; undefined if there is none. */
+export async function readCheckpoint (
+  disk: Disk,
+  directory: string,
+  boot: number
+): Promise<FoundCheckpoint | undefined> {
+  const bytes = await readWhole(disk, checkpointPath(directory))
+  if (bytes === undefined) return undefined
+  const slots = [readSlot(bytes.subarray(0, slotBytes)), readSlot(bytes.subarray(slotBytes))]
+  const newest = slots.reduce((best, slot) => (slot?.sequence ?? 0) > (best?.sequence ?? 0) ? slot : best, undefined)
+  if (newest === undefined) return undefined
+  const sameBoot = boot !== 0 && newest.boot === boot
+  return {
+    state: newest.state,
+    sequence: newest.sequence,
+    trusted: sameBoot && newest.state.ordered ? newest.state.written : newest.state.durable,
+    sameBoot
+  }
+}

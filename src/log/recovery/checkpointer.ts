@@ -1,0 +1,85 @@
+/** Writes a log's checkpoints and its leader epoch file, one at a time and in the order that recovery relies on. */
+import type { Offset } from '../../base/ids.ts'
+import { Checkpoint, type CheckpointState } from './checkpoint.ts'
+import { writeChecked } from '../../disk/checked-file.ts'
+import type { Disk } from '../../disk/disk.ts'
+import type { LeaderEpochs } from '../leader-epochs.ts'
+import { epochsFormatVersion, epochsPath } from './recovery.ts'
+
+export class Checkpointer {
+  readonly #disk: Disk
+  readonly #directory: string
+  readonly #checkpoint: Checkpoint
+  #epochsSaved = -1
+  /** The highest log start offset so far. The saved start never decreases, even if an older state is written late. */
+  #logStartOffset = 0 as Offset
+  #visibleStart = 0 as Offset
+  #last: Promise<void> = Promise.resolve()
+  /**
+   * Whether the log has left the flush mode `always`. If so, no checkpoint claims that writes are `ordered` until the
+   * log is reopened, even if it returns to that mode.
+   */
+  #relaxed = false
+  /** The last state that was written. */
+  saved: CheckpointState | undefined
+
+  constructor (disk: Disk, directory: string, boot: number, sequence: number) {
+    this.#disk = disk
+    this.#directory = directory
+    this.#checkpoint = new Checkpoint(disk, directory, boot, sequence)
+  }
+
+  /**
+   * Saves the checkpoint and, if they changed, the leader epochs. The epochs normally go first, because recovery does
+   * not scan the batches below the checkpoint for terms. After a truncation they go last, because the longer list is
+   * needed until the checkpoint on disk has been lowered.
+   */
+  save (state: CheckpointState, epochs: LeaderEpochs, sync: boolean): Promise<void> {
+    if (state.logStartOffset >= this.#logStartOffset) {
+      this.#logStartOffset = state.logStartOffset
+      this.#visibleStart = state.visible?.start ?? state.logStartOffset
+    }
+    const { version } = epochs
+    // Encode the epochs now, to match the state: the log may be truncated while an earlier checkpoint is being written.
+    const terms = version === this.#epochsSaved ? undefined : epochs.encode()
+    const saved = this.#last.then(async () => {
+      const write = (): Promise<void> =>
+        this.#checkpoint.write({
+          ...state,
+          ordered: state.ordered && !this.#relaxed,
+          logStartOffset: this.#logStartOffset,
+          visible: state.visible && { start: this.#visibleStart, end: state.visible.end }
+        }, sync)
+      const claimsLess = this.saved !== undefined && state.written.offset < this.saved.written.offset
+      if (claimsLess) await write()
+      if (terms !== undefined && version !== this.#epochsSaved) {
+        await writeChecked(this.#disk, epochsPath(this.#directory), epochsFormatVersion, terms)
+        this.#epochsSaved = version
+      }
+      if (!claimsLess) await write()
+      this.saved = state
+    })
+    this.#last = saved.catch(() => {})
+    return saved
+  }
+
+  /**
+   * Durably records that writes may now reach the disk in any order. Older checkpoints that are still queued cannot
+   * undo this.
+   */
+  relax (state: CheckpointState, epochs: LeaderEpochs): Promise<void> {
+    this.#relaxed = true
+    return this.save({ ...state, ordered: false }, epochs, true)
+  }
+
+  async close (): Promise<void> {
+    await this.#last
+    await this.#checkpoint.close()
+  }
+}
+
+/** Whether two checkpoints have the same offsets, so that writing `a` is unnecessary. */
+export function sameState (a: CheckpointState, b: CheckpointState | undefined): boolean {
+  return b !== undefined && a.durable.offset === b.durable.offset && a.written.offset === b.written.offset &&
+    a.highWatermark === b.highWatermark && a.logStartOffset === b.logStartOffset
+}

@@ -1,0 +1,90 @@
+/** Copies parts of segments, for the repair after a failed sync. */
+import { isFailedRead, readAt, syncFile, writeAt } from '../../disk/checked-file.ts'
+import type { Disk, DiskFile } from '../../disk/disk.ts'
+
+export const blockBytes = 4096
+const copyBytes = 1 << 20
+
+/** A part of a file; by default all of it. */
+interface FilePart {
+  readonly start?: number
+  readonly end?: number
+  /**
+   * From this position on, a block that stays unreadable while the disk accepts writes is copied as zeros. Once the
+   * kernel has evicted a page that it failed to write, ext4 can fail all reads of it, and no retry brings it back.
+   */
+  readonly unsyncedFrom?: number
+}
+
+/**
+ * Copies a part of a segment into a new, synced file next to it. Unlike the original, the copy has no pages that a
+ * failed sync may have marked clean without writing them. The caller renames the copy.
+ */
+export async function copyFile (disk: Disk, path: string, part: FilePart): Promise<void> {
+  const freshPath = `${path}.new`
+  await disk.remove(freshPath)
+  try {
+    await copyRange(disk, path, part, freshPath, 0)
+  } catch (error) {
+    // A partial copy would keep a full disk full.
+    await disk.remove(freshPath).catch(() => {})
+    throw error
+  }
+}
+
+/** Durably writes a part of one file at `position` in another, which takes its modification time. */
+export async function copyRange (
+  disk: Disk,
+  fromPath: string,
+  part: FilePart,
+  toPath: string,
+  position: number
+): Promise<void> {
+  const from = await disk.open(fromPath, 'read')
+  let to: DiskFile | undefined
+  try {
+    const { size, modifiedMs } = await from.stat()
+    const { start = 0, end = size, unsyncedFrom = Infinity } = part
+    to = await disk.open(toPath, 'write')
+    const buffer = new Uint8Array(Math.min(copyBytes, end - start))
+    let lostAt: number | undefined
+    for (let at = start; at < end; at += buffer.length) {
+      const piece = buffer.subarray(0, end - at)
+      const failedAt = await tryRead(from, piece, at) ? undefined : await readBlocks(from, piece, at)
+      if (failedAt !== undefined && failedAt < unsyncedFrom) throw readError(fromPath, failedAt)
+      lostAt ??= failedAt
+      // Test the disk with the first piece. A long, futile copy could push the original out of the page cache.
+      await writeAt(to, [piece], position + at - start, at === start && at + piece.length < end)
+    }
+    await syncFile(to)
+    // If the block can be read now, its failure has passed, and the next attempt copies it.
+    if (lostAt !== undefined && await tryRead(from, buffer.subarray(0, 1), lostAt)) throw readError(fromPath, lostAt)
+    await disk.setModified(toPath, modifiedMs)
+  } finally {
+    await Promise.all([from.close(), to?.close()])
+  }
+}
+
+/** Reads block by block, and leaves zeros for those that fail. Returns the position of the first of them, if any. */
+async function readBlocks (file: DiskFile, into: Uint8Array, position: number): Promise<number | undefined> {
+  let firstFailed: number | undefined
+  for (let at = 0; at < into.length; at += blockBytes) {
+    const block = into.subarray(at, at + blockBytes)
+    if (await tryRead(file, block, position + at)) continue
+    block.fill(0)
+    firstFailed ??= position + at
+  }
+  return firstFailed
+}
+
+async function tryRead (file: DiskFile, into: Uint8Array, position: number): Promise<boolean> {
+  try {
+    return await readAt(file, into, position) === into.length
+  } catch (error) {
+    if (isFailedRead(error)) return false
+    throw error
+  }
+}
+
+const readError = (path: string, position: number): Error =>
+  Object.assign(new Error(`${path} could not be read at position ${position}`), { code: 'EIO' })

@@ -1,0 +1,139 @@
+/** Opens a log's folder: recovers the files, syncs any unsynced data, and replays the log to its owner. */
+import type { Clock } from '../../base/clock.ts'
+import type { BlockPool } from '../writing/block-pool.ts'
+import { bootHash } from './checkpoint.ts'
+import { Checkpointer } from './checkpointer.ts'
+import { isFailedRead, isFailedSync } from '../../disk/checked-file.ts'
+import type { Disk } from '../../disk/disk.ts'
+import type { OnGroup } from '../writing/group-writer.ts'
+import type { ThreadJournals } from '../journal/thread-journals.ts'
+import type { LogConfig } from '../log-config.ts'
+import { LogFiles } from '../log-files.ts'
+import type { OnLoss } from './log-loss.ts'
+import { finishRestart, type VisibleStartIn } from './log-restart.ts'
+import { StateSnapshots } from './state-snapshots.ts'
+import { type LogDamage, type RecoveredLog, recoverLog } from './recovery.ts'
+import { type LogReplay, replayLog } from './replay.ts'
+import type { OnExpired } from '../segments/retention.ts'
+import type { Cleaner, RoundOutcome } from '../compaction/round.ts'
+import { type Scan, scanFile } from './scan.ts'
+import { openSegment, syncSegments } from '../segments/segment-files.ts'
+import { SegmentSyncs } from '../segments/segment-syncs.ts'
+import { Visibility } from '../visibility.ts'
+
+export interface LogOptions {
+  /** The log's folder, which is created if it is missing. */
+  readonly directory: string
+  readonly disk: Disk
+  readonly pool: BlockPool
+  readonly clock: Clock
+  readonly config: LogConfig
+  /** Changes with each reboot or remount. Without it, unsynced data is scanned at every start. */
+  readonly bootId?: string
+  /** Lets the log share its syncs with others. A log that was once opened with journals must always be. */
+  readonly journals?: ThreadJournals | undefined
+  readonly onGroup?: OnGroup
+  readonly onExpired?: OnExpired
+  /**
+   * Returns an offset at and after which the owner needs the files, even if they lie below the log start. Called
+   * whenever segments could be deleted or compacted.
+   */
+  readonly keptFrom?: () => number
+  /** Runs the scans of whole segments. By default they run on this thread, in pieces. */
+  readonly scan?: Scan
+  /** Runs the slow steps of compaction. By default they run on this thread. */
+  readonly cleaner?: Cleaner
+  readonly onRound?: (outcome: RoundOutcome) => void
+  readonly visibleStartIn?: VisibleStartIn | undefined
+  readonly onLoss?: OnLoss
+  /** Called when recovery has replaced the files whose sync had failed. */
+  readonly onRepaired?: () => void
+  /** See the constructor of {@link SegmentSyncs}. */
+  readonly unmarked?: Set<string>
+}
+
+type OpenedFiles = { readonly files: LogFiles, readonly recovered: RecoveredLog } | { readonly damage: LogDamage }
+
+/** @throws if I/O fails. Damage is returned as a result instead. */
+export async function openFiles (options: LogOptions, replay?: LogReplay): Promise<OpenedFiles> {
+  const syncs = new SegmentSyncs(options.disk, options.directory, options.unmarked)
+  try {
+    return await recoverFiles(options, syncs, replay)
+  } catch (error) {
+    // The kernel reports a failure only once, so the next attempt would not notice it. A failed read may be the first
+    // sign of a failed write.
+    if (isFailedSync(error) || isFailedRead(error)) await syncs.mark()
+    throw error
+  }
+}
+
+/**
+ * Recovers a log that has just closed with unsynced batches. Its next opening would do the same, but a reboot may empty
+ * the page cache before then.
+ *
+ * @throws if some of them are not on disk afterwards
+ */
+export async function salvageFiles (options: LogOptions): Promise<void> {
+  const opened = await openFiles(options)
+  if ('damage' in opened) throw new Error(`${options.directory} is damaged: ${opened.damage.reason}`)
+  await opened.files.close(true, undefined)
+  if (opened.recovered.loss !== undefined) throw new Error(`${options.directory} has lost records`)
+}
+
+async function recoverFiles (options: LogOptions, syncs: SegmentSyncs, replay?: LogReplay): Promise<OpenedFiles> {
+  const { disk, directory, config } = options
+  const boot = bootHash(options.bootId)
+  const markedEnd = await syncs.replaceSuspects()
+  const wasSuspect = markedEnd !== undefined
+  const damage = await options.journals?.replay(directory)
+  if (damage !== undefined) return { damage }
+  await finishRestart(disk, directory, boot, options.visibleStartIn)
+  const recovered = await recoverLog({
+    disk,
+    directory,
+    indexIntervalBytes: config.indexIntervalBytes,
+    // A failed sync can leave the same gaps as a power loss.
+    boot: wasSuspect ? 0 : boot,
+    markedEnd,
+    onLoss: options.onLoss,
+    scan: options.scan ?? (request => scanFile(disk, request)),
+    wallMs: options.clock.wallMs(),
+    first: replay?.first
+  })
+  if ('damage' in recovered) return recovered
+  const { checkpoint, segments, logEndOffset } = recovered
+  const snapshots = await StateSnapshots.open(disk, directory, logEndOffset)
+  const rows = await StateSnapshots.open(disk, directory, logEndOffset, 'rows')
+  if (replay !== undefined) await replayLog(disk, directory, segments, snapshots, replay)
+  const visibility = new Visibility(disk, directory, segments, replay?.openTransactions)
+  await visibility.load(recovered)
+  const checkpoints = new Checkpointer(disk, directory, boot, checkpoint?.sequence ?? 0)
+  const files = new LogFiles(
+    directory,
+    disk,
+    options.clock,
+    config.flush,
+    recovered,
+    checkpoints,
+    syncs,
+    snapshots,
+    rows,
+    visibility,
+    options.keptFrom
+  )
+  try {
+    await openSegment(disk, directory, files.writing)
+    // Sync the data of the previous run, which may be unsynced under `os` or after a kill between write and sync.
+    if (!wasSuspect) await syncSegments(disk, directory, segments, checkpoint, logEndOffset)
+    const isOutdated = checkpoint === undefined || (checkpoint.state.ordered && config.flush !== 'always')
+    if (isOutdated || wasSuspect || recovered.loss !== undefined) await files.saveState()
+    if (wasSuspect) {
+      await syncs.replaced()
+      options.onRepaired?.()
+    }
+  } catch (error) {
+    await files.close(false, undefined)
+    throw error
+  }
+  return { files, recovered }
+}

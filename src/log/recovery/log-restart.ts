@@ -1,0 +1,133 @@
+/**
+ * The intent file that makes a log reset atomic. It is written durably first and removed last, and a start that finds
+ * it repeats the whole reset. A crash therefore leaves either the old log or the new one. Anything less would be
+ * unsafe: a replica that forgot acknowledged entries or its group's members could help to elect a leader that lacks
+ * committed entries.
+ *
+ * `restart` is a checked file: offset f64 | term of the entry before it u32 | the owner's states …
+ */
+import { join } from 'node:path'
+import type { Offset, Term } from '../../base/ids.ts'
+import { readChecked, writeChecked } from '../../disk/checked-file.ts'
+import { type CheckpointState, readCheckpoint } from './checkpoint.ts'
+import { Checkpointer } from './checkpointer.ts'
+import { cleanedName } from '../compaction/cleaned-file.ts'
+import type { Disk } from '../../disk/disk.ts'
+import { LeaderEpochs } from '../leader-epochs.ts'
+import { StateSnapshots } from './state-snapshots.ts'
+import { openSegment } from '../segments/segment-files.ts'
+import { offsetOfName, Segment } from '../segments/segment.ts'
+
+const formatVersion = 1
+const fixedBytes = 12
+
+export interface LogRestart {
+  /** The new start of the log. All entries below it are committed on other replicas. */
+  readonly offset: Offset
+  /** The term of the entry before `offset`. */
+  readonly previousTerm: Term
+  /** The owner's states as of `offset`. */
+  readonly states: Uint8Array
+  /**
+   * The end of the last visible batch below `offset`; by default `offset`. The file holds it only within `states`, so
+   * that earlier versions can complete the reset too.
+   */
+  readonly visibleStart?: Offset | undefined
+}
+
+/** Returns the {@link LogRestart.visibleStart} that the states of an interrupted reset hold. */
+export type VisibleStartIn = (states: Uint8Array) => Offset | undefined
+
+/** The name of the intent file. */
+export const restartName = 'restart'
+
+function restartPath (directory: string): string {
+  return join(directory, restartName)
+}
+
+export async function noteRestart (
+  disk: Disk,
+  directory: string,
+  { offset, previousTerm, states }: LogRestart
+): Promise<void> {
+  const bytes = new Uint8Array(fixedBytes + states.length)
+  const view = new DataView(bytes.buffer)
+  view.setFloat64(0, offset)
+  view.setUint32(8, previousTerm)
+  bytes.set(states, fixedBytes)
+  await writeChecked(disk, restartPath(directory), formatVersion, bytes)
+}
+
+/** Returns the reset that an earlier run began; undefined if there is none. */
+async function notedRestart (disk: Disk, directory: string): Promise<LogRestart | undefined> {
+  const bytes = await readChecked(disk, restartPath(directory), formatVersion)
+  if (bytes === undefined) return undefined
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  return {
+    offset: view.getFloat64(0) as Offset,
+    previousTerm: view.getUint32(8) as Term,
+    states: bytes.subarray(fixedBytes)
+  }
+}
+
+/** Durably removes the intent file. The log may accept appends only after this. */
+export async function restartDone (disk: Disk, directory: string): Promise<void> {
+  await disk.remove(restartPath(directory))
+  await disk.syncFolder(directory)
+}
+
+/**
+ * Removes the files of all segments, including any left by a failed roll, and the files that describe them: `.rows` and
+ * `cleaned`.
+ */
+export async function removeAllSegments (disk: Disk, directory: string): Promise<void> {
+  for (const name of await disk.list(directory)) {
+    if (['log', 'index', 'timeindex', 'aborted', 'rows'].some(ending => offsetOfName(name, ending) !== undefined)) {
+      await disk.remove(join(directory, name))
+    }
+  }
+  await disk.remove(join(directory, cleanedName))
+  await disk.syncFolder(directory)
+}
+
+/** Completes a reset that an earlier run began. It must run before anything else reads the log's files. */
+export async function finishRestart (
+  disk: Disk,
+  directory: string,
+  boot: number,
+  visibleStartIn?: VisibleStartIn
+): Promise<void> {
+  const restart = await notedRestart(disk, directory)
+  if (restart === undefined) return
+  const { offset, previousTerm, states } = restart
+  await removeAllSegments(disk, directory)
+  const snapshots = await StateSnapshots.open(disk, directory, -1 as Offset)
+  await snapshots.save(offset, states)
+  const segment = new Segment(offset, 0)
+  await openSegment(disk, directory, segment)
+  await segment.file!.close()
+  const epochs = new LeaderEpochs()
+  epochs.restart(previousTerm, offset)
+  const end = { offset, segmentBase: offset, segmentSize: 0 }
+  const visibleStart = visibleStartIn?.(states) ?? offset
+  const state: CheckpointState = {
+    durable: end,
+    written: end,
+    highWatermark: offset,
+    logStartOffset: offset,
+    ordered: true,
+    maxTimestamp: -1,
+    maxTimestampOffset: offset,
+    indexEntries: 0,
+    visible: { start: visibleStart, end: visibleStart }
+  }
+  const checkpoints = new Checkpointer(
+    disk,
+    directory,
+    boot,
+    (await readCheckpoint(disk, directory, boot))?.sequence ?? 0
+  )
+  await checkpoints.save(state, epochs, true)
+  await checkpoints.close()
+  await restartDone(disk, directory)
+}

@@ -1,0 +1,422 @@
+/**
+ * Determines how much of a log is valid when it is opened.
+ *
+ * ```
+ *  segment 0 … n-1        newest segment
+ *  [ closed: trusted ]    [ below the checkpoint | after it: scanned, every checksum ] torn | zeros
+ *                                                                                     ^ truncated here
+ * ```
+ * Closed segments were synced before the next one received writes, so they are trusted. Under `os` the roll does not
+ * wait for that sync, so the scan begins in the segment that holds the checkpoint's durable offset.
+ *
+ * Invalid bytes are a torn tail, and are truncated, only if they lie above the checkpoint and no valid batch of a later
+ * write follows them. Anything else is damage, and the log is not opened. After a clean close the file ends where the
+ * checkpoint says, and nothing is scanned.
+ */
+import { join } from 'node:path'
+import type { Offset, Term } from '../../base/ids.ts'
+import { baseOffsetOf, batchBytesOf, batchHeaderBytes, leaderEpochOf, nextOffsetOf } from '../../record/record-batch.ts'
+import { groupBytesMax } from '../writing/appender.ts'
+import { type Disk, ignoreDiskFull } from '../../disk/disk.ts'
+import { readAt, readChecked, readWhole } from '../../disk/checked-file.ts'
+import { type FoundCheckpoint, type LogPoint, readCheckpoint } from './checkpoint.ts'
+import { type Cleaned, cleanedName, neverCleaned, readCleaned } from '../compaction/cleaned-file.ts'
+import { LeaderEpochs } from '../leader-epochs.ts'
+import { type LogLoss, type LossOptions, reportLoss } from './log-loss.ts'
+import { offsetEntryBytes, OffsetIndex } from '../segments/offset-index.ts'
+import { StateSnapshots } from './state-snapshots.ts'
+import type { LogReplay } from './replay.ts'
+import { type Scan, type ScanResult, walkBatches } from './scan.ts'
+import { cutFile, cutIndexes, removeSegments, saveIndexes } from '../segments/segment-files.ts'
+import { finishSwaps } from '../compaction/segment-swap.ts'
+import { Segment, segmentPath } from '../segments/segment.ts'
+import { timeEntryBytes, TimeIndex } from '../segments/time-index.ts'
+
+export const epochsFormatVersion = 1
+
+export function epochsPath (directory: string): string {
+  return join(directory, 'leader-epochs')
+}
+
+/** Tells the operator why a log must not be served. */
+export interface LogDamage {
+  readonly segmentBase: Offset
+  readonly position: number
+  /** The first offset that is missing or invalid. */
+  readonly offset: Offset
+  readonly reason: string
+}
+
+export interface RecoveredLog {
+  readonly segments: Segment[]
+  readonly epochs: LeaderEpochs
+  readonly checkpoint: FoundCheckpoint | undefined
+  readonly cleaned: Cleaned
+  readonly logStartOffset: Offset
+  readonly logEndOffset: Offset
+  /** The number of bytes that were scanned to verify the log. */
+  readonly scannedBytes: number
+  /** The number of bytes that were truncated from a torn tail. Preallocated zeros and a loss do not count. */
+  readonly cutBytes: number
+  readonly loss: LogLoss | undefined
+}
+
+export interface RecoveryOptions extends LossOptions {
+  readonly indexIntervalBytes: number
+  readonly boot: number
+  readonly scan: Scan
+  readonly wallMs: number
+  /** See {@link LogReplay}. */
+  readonly first: LogReplay['first'] | undefined
+}
+
+class DamageError extends Error {
+  readonly damage: LogDamage
+
+  constructor (damage: LogDamage) {
+    super(damage.reason)
+    this.damage = damage
+  }
+}
+
+/**
+ * Recovers the log's folder, which is created if it is missing, and returns the log or its damage.
+ * @throws if I/O fails
+ */
+export async function recoverLog (options: RecoveryOptions): Promise<RecoveredLog | { readonly damage: LogDamage }> {
+  try {
+    return await recover(options)
+  } catch (error) {
+    if (error instanceof DamageError) return { damage: error.damage }
+    throw error
+  }
+}
+
+async function recover (options: RecoveryOptions): Promise<RecoveredLog> {
+  const { disk, directory } = options
+  const names = await disk.list(directory)
+  for (const name of names) if (name.endsWith('.new')) await disk.remove(join(directory, name))
+  const bases = await finishSwaps(options, names)
+  if (bases.length === 0) {
+    // Remove any file `cleaned` of an earlier log, because it would claim that the new log is already compacted.
+    if (names.includes(cleanedName)) await disk.remove(join(directory, cleanedName))
+    return createLog(options, names.length > 0 ? await readCheckpoint(disk, directory, options.boot) : undefined)
+  }
+
+  const checkpoint = await readCheckpoint(disk, directory, options.boot)
+  const epochs = await readEpochs(options, bases, checkpoint)
+  const trusted = checkpoint?.trusted
+  const newest = bases.at(-1)!
+  if (trusted !== undefined && trusted.segmentBase > newest) {
+    throw new DamageError({
+      segmentBase: newest,
+      position: 0,
+      offset: newest,
+      reason: `segment ${trusted.segmentBase} of the checkpoint is missing`
+    })
+  }
+  const scanFrom = trusted === undefined ? newest : Math.min(newest, trusted.segmentBase)
+  const segments: Segment[] = []
+  let logEndOffset = bases[0]!
+  let scannedBytes = 0
+  let cutBytes = 0
+  let loss: LogLoss | undefined
+  for (const [index, base] of bases.entries()) {
+    const stat = (await disk.stat(segmentPath(directory, base, 'log')))!
+    const notedMs = checkpoint?.state.written.segmentBase === base ? checkpoint.state.firstMs : undefined
+    const segment = new Segment(base, Math.min(stat.modifiedMs, notedMs ?? Infinity))
+    segment.fileId = stat.id
+    segments.push(segment)
+    const next = bases[index + 1]
+    if (next !== undefined && base < scanFrom && await hasIndexes(disk, directory, base)) {
+      segment.close(stat.size)
+      segment.coldEnd = stat.size
+      segment.maxTimestamp = undefined
+      continue
+    }
+    const found = await recoverSegment(options, segment, stat.size, checkpoint, next)
+    scannedBytes += found.scannedBytes
+    logEndOffset = found.endOffset
+    // Below the checkpoint the epoch file is authoritative, even if a lost index is rebuilt. Above it the batches are.
+    if (base >= scanFrom) epochs.correct(found.terms)
+    if (found.endOffset === next) {
+      // If the disk is too full for the indexes, readers scan the segment instead, and the next start tries again.
+      await saveIndexes(disk, directory, segment).catch(ignoreDiskFull)
+      if (stat.size > segment.size) await cutFile(disk, segmentPath(directory, base, 'log'), segment.size)
+      segment.close(segment.size)
+      continue
+    }
+    // Under `os` and `interval`, a power loss may tear any segment after the synced point. The log ends at the tear.
+    const later = bases.slice(index + 1)
+    const tailBytes = stat.size - segment.size
+    const end = { offset: logEndOffset, segmentBase: base, segmentSize: segment.size }
+    loss = await reportLoss(options, { end, tailBytes, later, checkpoint, names })
+    if (found.isTorn && loss === undefined) cutBytes = tailBytes
+    for (const one of later.toReversed()) await removeSegments(disk, directory, [new Segment(one, 0)])
+    // The index files may describe lost batches, and other batches will take their positions.
+    if (found.wasScanned) await cutIndexes(disk, directory, segment, segment.indexSaved)
+    if (tailBytes > 0) await cutFile(disk, segmentPath(directory, base, 'log'), segment.size)
+    break
+  }
+  epochs.truncate(logEndOffset)
+  const logStartOffset = Math.max(bases[0]!, Math.min(checkpoint?.state.logStartOffset ?? 0, logEndOffset)) as Offset
+  const cleaned = names.includes(cleanedName) ? await readCleaned(disk, directory) : neverCleaned
+  return { segments, epochs, checkpoint, cleaned, logStartOffset, logEndOffset, scannedBytes, cutBytes, loss }
+}
+
+/**
+ * Reads the leader epoch file. If its terms contradict the batches below the checkpoint, they are rebuilt from those
+ * batches.
+ *
+ * A lost file is rebuilt in the same way if the log starts at offset 0. Otherwise only the file knew the term before
+ * the first batch, so its loss is damage. An operator accepts that loss by deleting the checkpoint.
+ */
+async function readEpochs (
+  options: RecoveryOptions,
+  bases: readonly Offset[],
+  checkpoint: FoundCheckpoint | undefined
+): Promise<LeaderEpochs> {
+  const { disk, directory } = options
+  const end = checkpoint?.trusted ?? { segmentBase: bases.at(-1)!, segmentSize: 0 }
+  const saved = await readChecked(disk, epochsPath(directory), epochsFormatVersion)
+  if (saved !== undefined) {
+    const epochs = LeaderEpochs.decode(saved)
+    // The list may lack the terms of segments that were removed from the log but whose files still exist.
+    const first = bases.findLast(base => base <= (checkpoint?.state.logStartOffset ?? 0)) ?? bases[0]!
+    const suspect = await contradicted(options, epochs, bases.filter(base => base >= first), end)
+    if (suspect.length === 0) return epochs
+    const read = new LeaderEpochs(epochs.entries)
+    // If the terms in the batches descend, the batches are damaged, since no checksum covers that field. The list from
+    // the file is then kept.
+    return await readTerms(options, read, suspect, end) === undefined ? read : epochs
+  }
+  const lost = (segmentBase: Offset, position: number, offset: Offset): DamageError => new DamageError({
+    segmentBase,
+    position,
+    offset,
+    reason: 'leader-epochs is missing or damaged, and the terms cannot be rebuilt from the batches'
+  })
+  if (bases[0]! > 0 && checkpoint !== undefined) throw lost(bases[0]!, 0, bases[0]!)
+  const epochs = new LeaderEpochs()
+  const gap = await readTerms(options, epochs, bases, end)
+  if (gap !== undefined) throw lost(gap.segmentBase, gap.segmentSize, gap.offset)
+  return epochs
+}
+
+/**
+ * Returns the segments for which the leader epoch list may be wrong: the first segment whose first batch contradicts
+ * the list, the segment before it, and all later ones.
+ *
+ * Earlier versions left wrong lists in two ways. After a truncation at the start of a segment, the old entry stayed
+ * when batches of an older term arrived there. And rebuilding the lost index of a closed segment dropped the terms of
+ * the following segments. Terms only grow, so checking the first and last segment of each listed term detects both.
+ */
+async function contradicted (
+  { disk, directory }: RecoveryOptions,
+  epochs: LeaderEpochs,
+  bases: readonly Offset[],
+  end: { readonly segmentBase: Offset, readonly segmentSize: number }
+): Promise<readonly Offset[]> {
+  const isRight = async (base: Offset): Promise<boolean> => {
+    const term = await firstTerm(disk, segmentPath(directory, base, 'log'))
+    return term === undefined || term === epochs.termAt(base)
+  }
+  const known = bases.filter(base => base < end.segmentBase || (base === end.segmentBase && end.segmentSize > 0))
+  const terms = known.map(base => epochs.termAt(base))
+  const sampled = known.filter((_, index) =>
+    index === 0 || index === known.length - 1 || terms[index] !== terms[index - 1] || terms[index] !== terms[index + 1]
+  )
+  for (const base of sampled) {
+    if (await isRight(base)) continue
+    for (const [index, one] of known.entries()) if (!await isRight(one)) return known.slice(Math.max(0, index - 1))
+  }
+  return []
+}
+
+async function firstTerm (disk: Disk, path: string): Promise<Term | undefined> {
+  const file = await disk.open(path, 'read')
+  try {
+    const header = new Uint8Array(batchHeaderBytes)
+    return await readAt(file, header, 0) < batchHeaderBytes ? undefined : leaderEpochOf(header, 0) as Term
+  } finally {
+    await file.close()
+  }
+}
+
+/**
+ * Corrects `epochs` from the batches of these segments, up to `end`.
+ * @returns the point at which the batches became invalid, if that is before `end`
+ */
+async function readTerms (
+  { disk, directory }: RecoveryOptions,
+  epochs: LeaderEpochs,
+  bases: readonly Offset[],
+  end: { readonly segmentBase: Offset, readonly segmentSize: number }
+): Promise<LogPoint | undefined> {
+  let before = 0
+  for (const base of bases) {
+    if (base > end.segmentBase) break
+    const path = segmentPath(directory, base, 'log')
+    const size = base === end.segmentBase ? end.segmentSize : (await disk.stat(path))!.size
+    let known = 0
+    let offset = base
+    await walkBatches(disk, path, 0, size, (bytes, at, position) => {
+      const term = leaderEpochOf(bytes, at) as Term
+      const start = baseOffsetOf(bytes, at) as Offset
+      if (term < before || start < offset) return false
+      if (term !== before) epochs.correct([{ term, start }])
+      before = term
+      offset = nextOffsetOf(bytes, at) as Offset
+      known = position + batchBytesOf(bytes, at)
+      return true
+    })
+    if (known < size) return { segmentBase: base, segmentSize: known, offset }
+  }
+  return undefined
+}
+
+/** Creates the first segment of a new log, or of a log whose creation was interrupted before its first file. */
+async function createLog (options: RecoveryOptions, checkpoint: FoundCheckpoint | undefined): Promise<RecoveredLog> {
+  const { disk, directory, first } = options
+  if (checkpoint !== undefined && checkpoint.trusted.offset > 0) {
+    const { segmentBase, offset } = checkpoint.trusted
+    throw new DamageError({
+      segmentBase,
+      position: 0,
+      offset: 0 as Offset,
+      reason: `no segment is left, but the checkpoint ends at offset ${offset}`
+    })
+  }
+  await disk.makeFolder(directory)
+  // Save the initial snapshot before the segment file, whose existence marks the log as created.
+  if (first !== undefined) await (await StateSnapshots.open(disk, directory, 0 as Offset)).save(0 as Offset, first())
+  const segment = new Segment(0 as Offset, options.wallMs)
+  const file = await disk.open(segmentPath(directory, 0, 'log'), 'write')
+  segment.fileId = (await file.stat()).id
+  await file.close()
+  await disk.syncFolder(directory)
+  await disk.syncFolder(join(directory, '..'))
+  return {
+    segments: [segment],
+    epochs: new LeaderEpochs(),
+    checkpoint: undefined,
+    cleaned: neverCleaned,
+    logStartOffset: 0 as Offset,
+    logEndOffset: 0 as Offset,
+    scannedBytes: 0,
+    cutBytes: 0,
+    loss: undefined
+  }
+}
+
+/**
+ * Whether the indexes of a closed segment are complete. Closing a segment writes a final time entry, so the time index
+ * then has one entry more than the offset index. Incomplete indexes are rebuilt, because a search by time would miss
+ * the records after their end.
+ */
+async function hasIndexes (disk: Disk, directory: string, base: Offset): Promise<boolean> {
+  const [offsets, times] = await Promise.all(
+    (['index', 'timeindex'] as const).map(kind => disk.stat(segmentPath(directory, base, kind)))
+  )
+  return times !== undefined && times.size / timeEntryBytes === (offsets?.size ?? 0) / offsetEntryBytes + 1
+}
+
+interface SegmentEnd extends Pick<ScanResult, 'endOffset' | 'terms'> {
+  readonly wasScanned: boolean
+  readonly scannedBytes: number
+  readonly isTorn: boolean
+}
+
+const noTerms: ScanResult['terms'] = []
+
+/**
+ * Returns how many bytes after invalid data a valid batch must lie to prove that the data is damage and not a torn
+ * tail.
+ *
+ * A killed process leaves a prefix of its last write, so without a reboot any later batch is proof. After a power loss,
+ * the parts of one write may survive in any combination, but the next write began only once that one was synced. So a
+ * batch further away than the size limit of a write is proof. The flush modes `interval` and `os` do not sync between
+ * writes, so there nothing after the synced point is proof.
+ */
+function proofDistance (checkpoint: FoundCheckpoint | undefined): number {
+  if (checkpoint?.state.ordered === false) return Infinity
+  return checkpoint?.sameBoot === true ? 1 : groupBytesMax
+}
+
+/**
+ * Recovers `segment` up to its last valid batch. `next` is the base offset of the following segment, if there is one.
+ */
+async function recoverSegment (
+  options: RecoveryOptions,
+  segment: Segment,
+  fileSize: number,
+  checkpoint: FoundCheckpoint | undefined,
+  next: Offset | undefined
+): Promise<SegmentEnd> {
+  const { disk, directory } = options
+  const { base } = segment
+  const trusted = checkpoint?.trusted
+  const here = checkpoint !== undefined && trusted !== undefined && trusted.segmentBase === base
+  if (here && fileSize < trusted.segmentSize) {
+    throw new DamageError({
+      segmentBase: base,
+      position: fileSize,
+      offset: base,
+      reason: `the file has ${fileSize} bytes, but the checkpoint expects ${trusted.segmentSize}`
+    })
+  }
+  if (here) {
+    const index = OffsetIndex.decode(
+      base,
+      await readWhole(disk, segmentPath(directory, base, 'index')) ?? new Uint8Array(0),
+      trusted.segmentSize
+    )
+    const timeIndex = TimeIndex.decode(
+      base,
+      await readWhole(disk, segmentPath(directory, base, 'timeindex')) ?? new Uint8Array(0),
+      trusted.offset
+    )
+    segment.adopt(index, timeIndex)
+    if (
+      trusted.offset === checkpoint.state.written.offset && fileSize === checkpoint.state.written.segmentSize &&
+      fileSize === trusted.segmentSize && next === undefined &&
+      index.count === checkpoint.state.indexEntries
+    ) {
+      segment.maxTimestamp = checkpoint.state.maxTimestamp
+      segment.maxTimestampOffset = checkpoint.state.maxTimestampOffset
+      segment.endAt(fileSize)
+      return { endOffset: trusted.offset, wasScanned: false, scannedBytes: 0, terms: noTerms, isTorn: false }
+    }
+  }
+  const fromPosition = segment.size
+  const fromOffset = segment.index!.count === 0 ? base : segment.index!.offsetAt(segment.index!.count - 1)
+  const proof = proofDistance(checkpoint)
+  const result = await options.scan({
+    path: segmentPath(directory, base, 'log'),
+    fromPosition,
+    fromOffset,
+    toPosition: fileSize,
+    indexIntervalBytes: options.indexIntervalBytes,
+    proofDistance: proof
+  })
+  segment.addScanned(result)
+  const fail = (reason: string): never => {
+    throw new DamageError({ segmentBase: base, position: result.endPosition, offset: result.endOffset, reason })
+  }
+  const trustedEnd = trusted !== undefined && trusted.segmentBase <= base ? trusted.offset : 0
+  if (result.endOffset < trustedEnd) {
+    fail(`no valid batch at offset ${result.endOffset}, but the checkpoint ends at offset ${trustedEnd}`)
+  }
+  if (result.batchAfterFault) fail('invalid bytes are followed by a valid batch')
+  const tearable = proof === Infinity && trusted !== undefined && base >= trusted.segmentBase
+  if (next !== undefined && (result.fault || result.endOffset !== next) && !tearable) {
+    fail(`the segment should reach offset ${next}`)
+  }
+  return {
+    endOffset: result.endOffset,
+    wasScanned: true,
+    scannedBytes: result.endPosition - fromPosition,
+    terms: result.terms,
+    isTorn: result.fault
+  }
+}

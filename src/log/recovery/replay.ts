@@ -1,0 +1,69 @@
+/** Replays a log to its owner when it is opened: the newest snapshot, then every batch after it. */
+import type { Offset } from '../../base/ids.ts'
+import { batchBytesOf, nextOffsetOf } from '../../record/record-batch.ts'
+import type { Disk } from '../../disk/disk.ts'
+import type { StateSnapshots } from './state-snapshots.ts'
+import { walkBatches } from './scan.ts'
+import { findBatch } from '../segments/segment-files.ts'
+import { segmentPath, type Segment } from '../segments/segment.ts'
+
+/**
+ * The callbacks through which the owner rebuilds its state while the log is opened. Bytes are valid only during a call.
+ */
+export interface LogReplay {
+  /**
+   * Returns the initial state when the log is created. The state is saved durably, because the owner might return a
+   * different one later.
+   */
+  readonly first?: () => Uint8Array
+  /** Receives the newest snapshot, which covers the log below `offset`. Called at most once, before any batch. */
+  snapshot(bytes: Uint8Array, offset: Offset): void
+  /**
+   * Called if batches between the snapshot and the first remaining batch were deleted, so that their effects are lost.
+   */
+  readonly gap?: () => void
+  /**
+   * Returns the first offsets of the transactions that have no marker below `end`, in ascending order. The log calls it
+   * after the replay, and for as long as it is open.
+   */
+  readonly openTransactions?: (end: number) => readonly number[]
+  /** Receives each batch after the snapshot, in order. */
+  batch(bytes: Uint8Array, position: number): void
+}
+
+export async function replayLog (
+  disk: Disk,
+  directory: string,
+  segments: readonly Segment[],
+  snapshots: StateSnapshots,
+  replay: LogReplay
+): Promise<void> {
+  const snapshot = await snapshots.newest()
+  if (snapshot !== undefined) replay.snapshot(snapshot.bytes, snapshot.offset)
+  if (segments[0]!.base > (snapshot?.offset ?? 0)) replay.gap?.()
+  // Replay even the batches below the log start. Clients no longer read them, but they may hold the group's
+  // configuration.
+  const from = Math.max(snapshot?.offset ?? 0, segments[0]!.base) as Offset
+  await walkLog(disk, directory, segments, from, (bytes, position) => replay.batch(bytes, position))
+}
+
+/** Calls `visit` for the batch that contains `from` and for every later one below `to`. The bytes are borrowed. */
+export async function walkLog (
+  disk: Disk,
+  directory: string,
+  segments: readonly Segment[],
+  from: Offset,
+  visit: LogReplay['batch'],
+  to = Infinity
+): Promise<void> {
+  for (const [index, segment] of segments.entries()) {
+    if (segment.base >= to) return
+    const next = segments[index + 1]
+    if (next !== undefined && next.base <= from) continue
+    const start = (await findBatch(disk, directory, segment, from)).position
+    await walkBatches(disk, segmentPath(directory, segment.base, 'log'), start, segment.size, (bytes, at, position) => {
+      visit(bytes.subarray(at, at + batchBytesOf(bytes, at)), position)
+      return nextOffsetOf(bytes, at) < to
+    })
+  }
+}

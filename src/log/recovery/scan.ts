@@ -1,0 +1,285 @@
+/**
+ * Reads a segment's file batch by batch and verifies every checksum, for recovery and for scrubbing. A scan keeps no
+ * state, and its request and result are plain data, so it can run on another thread.
+ */
+import type { Offset, Term } from '../../base/ids.ts'
+import { CompressionError, decompress } from '../../record/compression.ts'
+import {
+  baseOffsetOf,
+  baseTimestampOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  batchMagic,
+  BatchFault,
+  codecOf,
+  isControl,
+  isLogAppendTime,
+  leaderEpochOf,
+  magicOf,
+  maxTimestampOf,
+  nextOffsetOf,
+  recordCountOf,
+  validateStoredBatch
+} from '../../record/record-batch.ts'
+import { RecordScan } from '../../record/record-scan.ts'
+import type { LeaderEpoch } from '../leader-epochs.ts'
+import type { Disk } from '../../disk/disk.ts'
+import { readAt } from '../../disk/checked-file.ts'
+
+export interface ScanRequest {
+  /** The segment's log file. */
+  readonly path: string
+  /** The position of the first batch to scan. */
+  readonly fromPosition: number
+  /** The lowest base offset that the first batch may have. */
+  readonly fromOffset: Offset
+  /** The exclusive end position of the scan. */
+  readonly toPosition: number
+  /** The scan stops at the first batch at or after this position. The default is `toPosition`. */
+  readonly stopPosition?: number
+  readonly indexIntervalBytes: number
+  /**
+   * A valid batch at least this many bytes after invalid data proves that the data was once completely written, and so
+   * is damage and not a torn tail.
+   */
+  readonly proofDistance: number
+  /**
+   * If set, timestamps come from the records instead of the batch headers. A batch that cannot be read, or has a record
+   * without a timestamp, gets this value.
+   */
+  readonly untimedMs?: number
+}
+
+export interface ScanResult {
+  /** The position and offset after the last valid batch. */
+  readonly endPosition: number
+  readonly endOffset: Offset
+  /** Whether invalid bytes follow `endPosition`. Zeros up to the end of the scan are no fault. */
+  readonly fault: boolean
+  /** Whether a valid batch lies at least `proofDistance` after the fault. */
+  readonly batchAfterFault: boolean
+  /**
+   * Index entries about every `indexIntervalBytes`, as a flat array of (offset, position, largest timestamp so far,
+   * that timestamp's offset).
+   */
+  readonly index: readonly number[]
+  /** The first offset of each term in the scanned range. */
+  readonly terms: readonly LeaderEpoch[]
+  readonly maxTimestamp: number
+  readonly maxTimestampOffset: Offset
+}
+
+/** The fields of a scan result from which a segment builds its indexes. */
+export type ScannedIndex = Pick<ScanResult, 'endPosition' | 'index' | 'maxTimestamp' | 'maxTimestampOffset'>
+
+/** Runs a scan. By default it runs on the calling thread, in pieces between other work. */
+export type Scan = (request: ScanRequest) => Promise<ScanResult>
+
+const windowBytes = 1 << 20
+const unpackedBytesMax = 64 << 20
+const maxOffsetsInSegment = 2 ** 31
+
+/** A sliding window over a file, which grows to hold the current batch. */
+class Window {
+  readonly #read: (into: Uint8Array, position: number) => Promise<number>
+  readonly #end: number
+  bytes = new Uint8Array(0)
+  position: number
+
+  constructor (read: (into: Uint8Array, position: number) => Promise<number>, from: number, end: number) {
+    this.#read = read
+    this.#end = end
+    this.position = from
+  }
+
+  /**
+   * Loads `[position, position + count)` as far as the file has it, and returns the number of bytes available from
+   * `position` on.
+   */
+  async need (position: number, count: number): Promise<number> {
+    const at = position - this.position
+    if (at >= 0 && at + count <= this.bytes.length) return this.bytes.length - at
+    const size = Math.min(Math.max(count, windowBytes), this.#end - position)
+    const bytes = new Uint8Array(Math.max(0, size))
+    const read = size <= 0 ? 0 : await this.#read(bytes, position)
+    this.bytes = bytes.subarray(0, read)
+    this.position = position
+    return read
+  }
+}
+
+/**
+ * Scans `[fromPosition, toPosition)`.
+ * @throws if a read fails
+ */
+export async function scanFile (disk: Disk, request: ScanRequest): Promise<ScanResult> {
+  const file = await disk.open(request.path, 'read')
+  try {
+    const window = new Window(
+      (into, position) => readAt(file, into, position),
+      request.fromPosition,
+      request.toPosition
+    )
+    return await scanWindow(window, request)
+  } finally {
+    await file.close()
+  }
+}
+
+async function scanWindow (window: Window, request: ScanRequest): Promise<ScanResult> {
+  const index: number[] = []
+  const terms: LeaderEpoch[] = []
+  let position = request.fromPosition
+  let offset = request.fromOffset
+  let indexed = position
+  let maxTimestamp = -1
+  let maxTimestampOffset = offset
+  let fault = false
+  const stop = request.stopPosition ?? Infinity
+  while (position < stop) {
+    let present = await window.need(position, batchHeaderBytes)
+    if (present === 0) break
+    let at = position - window.position
+    if (present >= batchHeaderBytes && couldBeBatch(window.bytes, at, offset, request.toPosition - window.position)) {
+      present = await window.need(position, batchBytesOf(window.bytes, at))
+      at = position - window.position
+    }
+    const bytes = window.bytes
+    if (validateStoredBatch(bytes, at, bytes.length) !== BatchFault.none || baseOffsetOf(bytes, at) < offset) {
+      fault = true
+      break
+    }
+    const base = baseOffsetOf(bytes, at) as Offset
+    if (position - indexed >= request.indexIntervalBytes) {
+      index.push(base, position, maxTimestamp, maxTimestampOffset)
+      indexed = position
+    }
+    if (leaderEpochOf(bytes, at) !== terms.at(-1)?.term) {
+      terms.push({ term: leaderEpochOf(bytes, at) as Term, start: base })
+    }
+    const timestamp = timestampOf(bytes, at, request.untimedMs)
+    if (timestamp > maxTimestamp) {
+      maxTimestamp = timestamp
+      maxTimestampOffset = base
+    }
+    offset = nextOffsetOf(bytes, at) as Offset
+    position += batchBytesOf(bytes, at)
+  }
+  const found = { endPosition: position, endOffset: offset, index, terms, maxTimestamp, maxTimestampOffset }
+  if (!fault || await isZeroToEnd(window, position)) return { ...found, fault: false, batchAfterFault: false }
+  return {
+    ...found,
+    fault: true,
+    batchAfterFault: await findValidBatch(window, position + request.proofDistance, offset, request.toPosition) >= 0
+  }
+}
+
+/** Returns the timestamp that a batch contributes to its segment; -1 for a control batch. */
+function timestampOf (bytes: Uint8Array, at: number, untimedMs: number | undefined): number {
+  if (isControl(bytes, at)) return -1
+  return untimedMs === undefined
+    ? maxTimestampOf(bytes, at)
+    : maxRecordTimestamp(bytes.subarray(at, at + batchBytesOf(bytes, at)), untimedMs)
+}
+
+function maxRecordTimestamp (batch: Uint8Array, untimedMs: number): number {
+  if (isLogAppendTime(batch, 0)) return maxTimestampOf(batch, 0)
+  const records = new RecordScan()
+  try {
+    const payload = decompress(codecOf(batch, 0), batch.subarray(batchHeaderBytes), unpackedBytesMax)
+    return records.read(payload, 0, recordCountOf(batch, 0), baseTimestampOf(batch, 0)) && !records.hasUntimed
+      ? records.youngest
+      : untimedMs
+  } catch (error) {
+    if (!(error instanceof CompressionError)) throw error
+    return untimedMs
+  }
+}
+
+/** Whether only zeros follow. Those are preallocated space, and mark a clean end of the log. */
+async function isZeroToEnd (window: Window, from: number): Promise<boolean> {
+  for (let position = from;;) {
+    const present = await window.need(position, 1)
+    if (present === 0) return true
+    const at = position - window.position
+    for (let i = at; i < at + present; i++) if (window.bytes[i] !== 0) return false
+    position += present
+  }
+}
+
+/** Returns the offset after the last valid batch from `from` on, skipping invalid bytes; otherwise `offset`. */
+export async function endOfBatchesAfter (disk: Disk, path: string, from: number, offset: Offset): Promise<Offset> {
+  const file = await disk.open(path, 'read')
+  try {
+    const { size } = await file.stat()
+    const window = new Window((into, position) => readAt(file, into, position), from, size)
+    for (let position = from;;) {
+      position = await findValidBatch(window, position, offset, size)
+      if (position < 0) return offset
+      offset = nextOffsetOf(window.bytes, position - window.position) as Offset
+      position += batchBytesOf(window.bytes, position - window.position)
+    }
+  } finally {
+    await file.close()
+  }
+}
+
+/** Returns the first position from `from` on with a valid batch whose offset could follow `offset`; otherwise -1. */
+async function findValidBatch (window: Window, from: number, offset: Offset, end: number): Promise<number> {
+  for (let position = from; position + batchHeaderBytes <= end; position++) {
+    if (await window.need(position, batchHeaderBytes) < batchHeaderBytes) return -1
+    let at = position - window.position
+    // The inner loop stays free of awaits: nearly every position fails the first comparison.
+    while (
+      at + batchHeaderBytes <= window.bytes.length && !couldBeBatch(window.bytes, at, offset, end - window.position)
+    ) at++
+    position = window.position + at
+    if (at + batchHeaderBytes > window.bytes.length) {
+      position--
+      continue
+    }
+    const size = batchBytesOf(window.bytes, at)
+    if (await window.need(position, size) < size) continue
+    at = position - window.position
+    if (validateStoredBatch(window.bytes, at, window.bytes.length) === BatchFault.none) return position
+  }
+  return -1
+}
+
+function couldBeBatch (bytes: Uint8Array, at: number, offset: Offset, end: number): boolean {
+  if (magicOf(bytes, at) !== batchMagic) return false
+  const base = baseOffsetOf(bytes, at)
+  const size = batchBytesOf(bytes, at)
+  return base >= offset && base < offset + maxOffsetsInSegment && size >= batchHeaderBytes && size <= end - at
+}
+
+/**
+ * Calls `visit` for each batch in `[from, to)`, in order and without verifying checksums. The bytes are valid only
+ * during the call. The walk stops when `visit` returns false, or at the first bytes that are not a batch.
+ *
+ * @throws if a read fails
+ */
+export async function walkBatches (
+  disk: Disk,
+  path: string,
+  from: number,
+  to: number,
+  visit: (bytes: Uint8Array, at: number, position: number) => boolean
+): Promise<void> {
+  const file = await disk.open(path, 'read')
+  try {
+    const window = new Window((into, position) => readAt(file, into, position), from, to)
+    for (let position = from; position < to;) {
+      if (await window.need(position, batchHeaderBytes) < batchHeaderBytes) return
+      let at = position - window.position
+      const size = batchBytesOf(window.bytes, at)
+      if (magicOf(window.bytes, at) !== batchMagic || size < batchHeaderBytes) return
+      if (await window.need(position, size) < size) return
+      at = position - window.position
+      if (!visit(window.bytes, at, position)) return
+      position += size
+    }
+  } finally {
+    await file.close()
+  }
+}

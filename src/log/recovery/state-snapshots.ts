@@ -1,0 +1,84 @@
+/**
+ * Stores snapshots of the log owner's state as opaque bytes, in checked files named `<20-digit offset>.snapshot`. The
+ * newest two are kept. A damaged snapshot is skipped, and one above the log end is removed. The table of pending
+ * messages has its own files, which end in `.rows`.
+ */
+import { join } from 'node:path'
+import type { Offset } from '../../base/ids.ts'
+import { readChecked, writeChecked } from '../../disk/checked-file.ts'
+import type { Disk } from '../../disk/disk.ts'
+import { offsetName, offsetOfName } from '../segments/segment.ts'
+
+const formatVersion = 1
+const keptMax = 2
+
+export type SnapshotEnding = 'snapshot' | 'rows'
+
+export class StateSnapshots {
+  readonly #disk: Disk
+  readonly #directory: string
+  readonly #ending: SnapshotEnding
+  /** The offsets of the files, in ascending order. */
+  #offsets: Offset[]
+
+  private constructor (disk: Disk, directory: string, ending: SnapshotEnding, offsets: Offset[]) {
+    this.#disk = disk
+    this.#directory = directory
+    this.#ending = ending
+    this.#offsets = offsets
+  }
+
+  static async open (
+    disk: Disk,
+    directory: string,
+    logEndOffset: Offset,
+    ending: SnapshotEnding = 'snapshot'
+  ): Promise<StateSnapshots> {
+    const names = await disk.list(directory)
+    const offsets = names.map(name => offsetOfName(name, ending)).filter(offset => offset !== undefined)
+    const snapshots = new StateSnapshots(disk, directory, ending, offsets)
+    await snapshots.truncate(logEndOffset)
+    return snapshots
+  }
+
+  get offsets (): readonly Offset[] {
+    return this.#offsets
+  }
+
+  /** Returns the newest valid snapshot at or below the log end. */
+  async newest (): Promise<{ readonly bytes: Uint8Array, readonly offset: Offset } | undefined> {
+    for (const offset of this.#offsets.toReversed()) {
+      const bytes = await readChecked(this.#disk, this.#path(offset), formatVersion)
+      if (bytes !== undefined) return { bytes, offset }
+    }
+    return undefined
+  }
+
+  /** Durably writes the state of the log below `offset`, then removes all but the newest two snapshots. */
+  async save (offset: Offset, bytes: Uint8Array): Promise<void> {
+    await writeChecked(this.#disk, this.#path(offset), formatVersion, bytes)
+    this.#offsets = [...this.#offsets.filter(other => other !== offset), offset].sort((a, b) => a - b)
+    while (this.#offsets.length > keptMax) await this.#disk.remove(this.#path(this.#offsets.shift()!))
+  }
+
+  /** Removes the snapshots of offsets below `start`. */
+  async removeBelow (start: Offset): Promise<void> {
+    while ((this.#offsets[0] ?? Infinity) < start) await this.#disk.remove(this.#path(this.#offsets.shift()!))
+  }
+
+  /**
+   * Removes the snapshots above `end`, which cover truncated entries. The removal is synced, because the log may grow
+   * past their offsets again.
+   */
+  async truncate (end: Offset): Promise<void> {
+    const gone = this.#offsets.filter(offset => offset > end)
+    if (gone.length === 0) return
+    for (const offset of gone) await this.#disk.remove(this.#path(offset))
+    await this.#disk.syncFolder(this.#directory)
+    this.#offsets = this.#offsets.filter(offset => offset <= end)
+  }
+
+  #path (offset: Offset): string {
+    return join(this.#directory, `${offsetName(offset)}.${this.#ending}`)
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * The sparse offset index of one segment. It holds the offset and position of one batch about every
+ * `indexIntervalBytes`, in ascending order.
+ *
+ * The file `<base>.index` is big-endian, with 8 bytes per entry: offset minus the segment's base u32 | position u32.
+ */
+import type { Offset } from '../../base/ids.ts'
+import { assert } from '../../base/assert.ts'
+
+export const offsetEntryBytes = 8
+/**
+ * The limit on a segment's offsets and on its bytes, so that relative offsets and positions fit into an index entry.
+ */
+export const segmentSpanMax = 2 ** 31 - 1
+
+export class OffsetIndex {
+  readonly base: Offset
+  #entries = new Uint32Array(0)
+  #count = 0
+
+  constructor (base: Offset) {
+    this.base = base
+  }
+
+  get count (): number {
+    return this.#count
+  }
+
+  /** The position of the last entry; 0 if there is none. */
+  get lastPosition (): number {
+    return this.#count === 0 ? 0 : this.positionAt(this.#count - 1)
+  }
+
+  offsetAt (index: number): Offset {
+    return this.base + this.#entries[index * 2]! as Offset
+  }
+
+  positionAt (index: number): number {
+    return this.#entries[index * 2 + 1]!
+  }
+
+  add (offset: Offset, position: number): void {
+    const at = this.#count * 2
+    if (at === this.#entries.length) {
+      const grown = new Uint32Array(Math.max(16, at * 2))
+      grown.set(this.#entries)
+      this.#entries = grown
+    }
+    this.#entries[at] = offset - this.base
+    this.#entries[at + 1] = position
+    this.#count++
+  }
+
+  /**
+   * Returns the index of the last entry at or below `offset`. If there is none it returns -1, and the search begins at
+   * position 0.
+   */
+  floor (offset: Offset): number {
+    const relative = offset - this.base
+    let low = 0
+    let high = this.#count
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#entries[middle * 2]! <= relative) low = middle + 1
+      else high = middle
+    }
+    return low - 1
+  }
+
+  /** Returns a position at or before the batch that contains `offset`. */
+  floorPosition (offset: Offset): number {
+    const index = this.floor(offset)
+    return index < 0 ? 0 : this.positionAt(index)
+  }
+
+  /**
+   * Returns the position of a batch near the end of a read: it ends at or before `positionEnd`, and lies below
+   * `endOffset`. Returns 0 if the index knows none.
+   */
+  landmark (positionEnd: number, endOffset: Offset): number {
+    let low = 0
+    let high = this.floor(endOffset) + 1
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.positionAt(middle) <= positionEnd) low = middle + 1
+      else high = middle
+    }
+    // The last entry within both limits shows only that the batch of the entry before it ends there too.
+    return low < 2 ? 0 : this.positionAt(low - 2)
+  }
+
+  /** Drops the entries at and after `offset`. */
+  truncate (offset: Offset): void {
+    this.#count = this.floor(offset - 1 as Offset) + 1
+  }
+
+  /** Keeps the first `count` entries. */
+  keep (count: number): void {
+    this.#count = Math.min(this.#count, count)
+  }
+
+  /** Encodes the entries `[from, count)` in the file's format. */
+  encode (from: number): Uint8Array<ArrayBuffer> {
+    const bytes = new Uint8Array((this.#count - from) * offsetEntryBytes)
+    const view = new DataView(bytes.buffer)
+    for (let i = from * 2; i < this.#count * 2; i++) view.setUint32((i - from * 2) * 4, this.#entries[i]!)
+    return bytes
+  }
+
+  /**
+   * Decodes a file's entries. It stops at the first entry that is out of order or at or after `positionEnd`, because
+   * the rest cannot be trusted.
+   */
+  static decode (base: Offset, bytes: Uint8Array, positionEnd: number): OffsetIndex {
+    assert(positionEnd <= segmentSpanMax, 'segment within its span')
+    const index = new OffsetIndex(base)
+    const count = Math.floor(bytes.length / offsetEntryBytes)
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    let lastOffset = 0
+    let lastPosition = 0
+    for (let i = 0; i < count; i++) {
+      const relative = view.getUint32(i * offsetEntryBytes)
+      const position = view.getUint32(i * offsetEntryBytes + 4)
+      if (relative <= lastOffset || position <= lastPosition || position >= positionEnd) break
+      index.add(base + relative as Offset, position)
+      lastOffset = relative
+      lastPosition = position
+    }
+    return index
+  }
+}

@@ -1,0 +1,200 @@
+/**
+ * Decides which segments exceed the time or size limit. Retention removes whole segments, oldest first, and never the
+ * newest.
+ *
+ * A segment's age is that of its newest record. Producers set that timestamp, so it is compared with the file's
+ * modification time. A timestamp in the future does not keep a segment. If the timestamp has expired but the file was
+ * written more recently, the records themselves are read, because earlier versions stored batch headers without
+ * checking them.
+ */
+import type { Offset } from '../../base/ids.ts'
+import type { EffectSink } from '../../base/effect.ts'
+import type { Disk } from '../../disk/disk.ts'
+import type { LogConfig } from '../log-config.ts'
+import type { LogFiles } from '../log-files.ts'
+import type { LogJobs } from '../log-jobs.ts'
+import { type Scan, scanFile } from '../recovery/scan.ts'
+import { loadTimes } from './segment-files.ts'
+import { type Segment, segmentPath } from './segment.ts'
+
+export interface RetentionLimits {
+  /** -1 means no time limit. */
+  readonly retentionMs: number
+  /** -1 means no size limit. */
+  readonly retentionBytes: number
+  readonly hiddenBytes: number
+  /**
+   * Nothing at or above this offset is removed, because it is uncommitted or still needed for the group's
+   * configuration.
+   */
+  readonly limit: Offset
+}
+
+/** The data that one retention check removes. */
+export interface Expired {
+  readonly segments: number
+  readonly bytes: number
+  /** The number of offsets, which includes the broker's few control batches as well as records. */
+  readonly records: number
+  /** How many of the segments exceeded the time limit. The others exceeded the size limit. */
+  readonly tooOld: number
+}
+export type OnExpired = (expired: Expired, limits: Pick<LogConfig, 'retentionMs' | 'retentionBytes'>) => void
+
+/**
+ * Returns the time of the newest record in a closed segment whose timestamps are loaded. If the segment has no
+ * timestamp, or its largest lies in the future, the time of the file's last write is used instead.
+ */
+export function youngestMs ({ maxTimestamp = -1, writtenMs, firstMs }: Segment, wallMs: number): number {
+  return maxTimestamp < 0 || maxTimestamp > wallMs ? writtenMs ?? firstMs : maxTimestamp
+}
+
+/**
+ * Whether the newest record of a closed segment is older than `oldestMs`; undefined if its files must be read to tell.
+ */
+function isTooOld (
+  { maxTimestamp = -1, writtenMs, timesRead }: Segment,
+  oldestMs: number,
+  wallMs: number
+): boolean | undefined {
+  if (writtenMs === undefined) return undefined
+  if (maxTimestamp < 0 || maxTimestamp > wallMs) return writtenMs < oldestMs
+  if (maxTimestamp >= oldestMs) return false
+  return timesRead || writtenMs < oldestMs ? true : undefined
+}
+
+/**
+ * Counts the oldest segments that may be removed. A segment expires by time if its newest record is older than
+ * `retentionMs`, and by size if the remaining segments still hold `retentionBytes`.
+ */
+export function expiredSegments (
+  segments: readonly Segment[],
+  limits: RetentionLimits,
+  wallMs: number
+): { readonly count: number, readonly tooOld: number } {
+  let bytes = -limits.hiddenBytes
+  for (const segment of segments) bytes += segment.size
+  let count = 0
+  let tooOld = 0
+  while (count < segments.length - 1) {
+    const segment = segments[count]!
+    if (segments[count + 1]!.base > limits.limit) break
+    const isOld = limits.retentionMs >= 0 && isTooOld(segment, wallMs - limits.retentionMs, wallMs) === true
+    const isTooMuch = limits.retentionBytes >= 0 && bytes - segment.size >= limits.retentionBytes
+    if (!isOld && !isTooMuch) break
+    if (isOld) tooOld++
+    bytes -= segment.size
+    count++
+  }
+  return { count, tooOld }
+}
+
+/** Whether the active segment should be rolled, so that retention can remove it later. */
+export function isDue (
+  active: Segment,
+  { segmentMs, retentionMs, retentionBytes }: LogConfig,
+  wallMs: number
+): boolean {
+  const maxTimestamp = active.maxTimestamp!
+  // Elections write control batches even to idle partitions. A segment that holds only those is not rolled unless
+  // retention could remove it. Otherwise an idle partition would gain a segment every week.
+  if (maxTimestamp < 0 && retentionMs < 0 && (retentionBytes < 0 || active.size < retentionBytes)) return false
+  const newestMs = maxTimestamp >= 0 && maxTimestamp <= wallMs ? maxTimestamp : active.firstMs
+  return active.firstMs < wallMs - segmentMs || (retentionMs >= 0 && newestMs < wallMs - retentionMs)
+}
+
+export interface RetentionMoment {
+  readonly wallMs: number
+  /** The number of bytes in the segments that clients cannot read. They do not count towards `retentionBytes`. */
+  readonly hiddenBytes: number
+  readonly limit: Offset
+}
+
+/** Applies retention to one log. It reads the timestamps of each closed segment from its files only once. */
+export class Retention {
+  readonly #disk: Disk
+  readonly #scan: Scan
+  readonly #onExpired: OnExpired
+  readonly #files: LogFiles
+  readonly #jobs: LogJobs
+
+  constructor (
+    options: { readonly disk: Disk, readonly scan?: Scan, readonly onExpired?: OnExpired },
+    files: LogFiles,
+    jobs: LogJobs
+  ) {
+    this.#disk = options.disk
+    this.#scan = options.scan ?? (async request => await scanFile(options.disk, request))
+    this.#onExpired = options.onExpired ?? (() => {})
+    this.#files = files
+    this.#jobs = jobs
+  }
+
+  /**
+   * Returns the offset below which everything has expired, if anything has. If timestamps must be read first, it starts
+   * a job instead, whose result the log passes to {@link expired}.
+   */
+  check (config: LogConfig, moment: RetentionMoment, out: EffectSink): Offset | undefined {
+    const closed = this.#closed
+    if (closed.length === 0 || this.#jobs.has('retention')) return undefined
+    const { retentionMs } = config
+    const oldestMs = moment.wallMs - retentionMs
+    if (retentionMs < 0 || isTooOld(closed[0]!, oldestMs, moment.wallMs) !== undefined) {
+      return this.expired(config, moment)
+    }
+    this.#jobs.start('retention', out, async () => {
+      for (const segment of closed) {
+        await this.#loadTimestamps(segment, oldestMs, moment.wallMs)
+        if (isTooOld(segment, oldestMs, moment.wallMs) === false) break
+      }
+      return moment
+    })
+    return undefined
+  }
+
+  /** The closed segments that are not below the log start. Empty if all written data lies below the start. */
+  get #closed (): readonly Segment[] {
+    const { readableSegments: segments, writing } = this.#files
+    return segments.slice(0, Math.max(0, segments.indexOf(writing)))
+  }
+
+  async #loadTimestamps (segment: Segment, oldestMs: number, wallMs: number): Promise<void> {
+    const { directory } = this.#files
+    const { base, size, version } = segment
+    const path = segmentPath(directory, base, 'log')
+    await loadTimes(this.#disk, directory, segment)
+    const { writtenMs } = segment
+    if (segment.version !== version || writtenMs === undefined) return
+    if (isTooOld(segment, oldestMs, wallMs) !== undefined) return
+    const { fault, maxTimestamp } = await this.#scan({
+      path,
+      fromPosition: 0,
+      fromOffset: base,
+      toPosition: size,
+      indexIntervalBytes: Infinity,
+      proofDistance: Infinity,
+      untimedMs: writtenMs
+    })
+    if (segment.version !== version) return
+    segment.maxTimestamp = fault ? writtenMs : maxTimestamp
+    segment.timesRead = true
+  }
+
+  expired (config: LogConfig, { wallMs, limit, hiddenBytes }: RetentionMoment): Offset | undefined {
+    const { readableSegments: segments, startOffset } = this.#files
+    const expired = expiredSegments(segments, { ...config, limit, hiddenBytes }, wallMs)
+    const count = Math.min(expired.count, this.#closed.length)
+    if (count === 0) return undefined
+    const { base } = segments[count]!
+    // Do not report the same segments twice. An earlier check may have expired them, and they stay in the log until the
+    // new log start is durable.
+    if (base > startOffset) {
+      const bytes = segments.slice(0, count).reduce((sum, { size }) => sum + size, 0)
+      this.#onExpired(
+        { segments: count, bytes, records: base - startOffset, tooOld: Math.min(expired.tooOld, count) },
+        config
+      )
+    }
+    return base
+  }
+}

@@ -1,0 +1,197 @@
+/**
+ * Stateless functions for the slow operations on a log's files: creating, closing, truncating, copying and removing
+ * segments.
+ */
+import type { Offset } from '../../base/ids.ts'
+import { baseOffsetOf, nextOffsetOf } from '../../record/record-batch.ts'
+import type { FoundCheckpoint } from '../recovery/checkpoint.ts'
+import { readAt, readWhole, replaceWhole, syncFile, writeAt } from '../../disk/checked-file.ts'
+import type { Disk, DiskFile } from '../../disk/disk.ts'
+import { offsetEntryBytes, OffsetIndex, segmentSpanMax } from './offset-index.ts'
+import { walkBatches } from '../recovery/scan.ts'
+import { type Segment, segmentPath } from './segment.ts'
+import { timeEntryBytes, TimeIndex } from './time-index.ts'
+
+const copyBytes = 1 << 20
+
+/**
+ * Opens a segment's file for writing, and creates it durably if it is new. After an error the file is closed, but may
+ * exist.
+ */
+export async function openSegment (disk: Disk, directory: string, segment: Segment): Promise<void> {
+  const isNew = segment.fileId === 0
+  const file = await disk.open(segmentPath(directory, segment.base, 'log'), 'write')
+  try {
+    segment.fileId = (await file.stat()).id
+    if (isNew) await disk.syncFolder(directory)
+  } catch (error) {
+    await file.close()
+    throw error
+  }
+  segment.file = file
+}
+
+/**
+ * Syncs the data after the durable point, which an unclean stop may have left unsynced. The data is rewritten unchanged
+ * first, in case a sync failed and the process was killed before it could mark the log as suspect.
+ */
+export async function syncSegments (
+  disk: Disk,
+  directory: string,
+  segments: readonly Segment[],
+  checkpoint: FoundCheckpoint | undefined,
+  logEndOffset: Offset
+): Promise<void> {
+  const durable = checkpoint?.state.durable
+  // Batches that the kernel has failed to write may have left no other trace than the error of the next sync.
+  const mayHaveError = checkpoint?.sameBoot === true && !checkpoint.state.ordered
+  if (durable?.offset === logEndOffset && !mayHaveError) return
+  for (const segment of segments) {
+    if (segment.base < (durable?.segmentBase ?? 0)) continue
+    const file = segment.file ?? await disk.open(segmentPath(directory, segment.base, 'log'), 'write')
+    try {
+      await writeAgain(file, segment.base === durable?.segmentBase ? durable.segmentSize : 0, segment.size)
+      await syncFile(file)
+    } finally {
+      if (segment.file === undefined) await file.close()
+    }
+  }
+}
+
+async function writeAgain (file: DiskFile, from: number, end: number): Promise<void> {
+  const bytes = new Uint8Array(Math.min(copyBytes, Math.max(0, end - from)))
+  for (let at = from; at < end;) {
+    const count = await readAt(file, bytes.subarray(0, Math.min(bytes.length, end - at)), at)
+    if (count === 0) return
+    await writeAt(file, [bytes.subarray(0, count)], at, false)
+    at += count
+  }
+}
+
+/** Writes both complete indexes of a segment. The time index ends with an extra entry for the largest timestamp. */
+export async function saveIndexes (disk: Disk, directory: string, segment: Segment): Promise<void> {
+  const { base } = segment
+  const closing = new TimeIndex(base)
+  closing.add(segment.maxTimestamp!, segment.maxTimestampOffset)
+  await replaceWhole(disk, segmentPath(directory, base, 'timeindex'), [segment.timeIndex!.encode(0), closing.encode(0)])
+  if (segment.index!.count > 0) {
+    await replaceWhole(disk, segmentPath(directory, base, 'index'), [segment.index!.encode(0)])
+  }
+  segment.indexSaved = segment.index!.count
+}
+
+/**
+ * Appends the index entries `[indexSaved, count)` to the files without a sync, since recovery rebuilds any that are
+ * lost.
+ */
+export async function appendIndexes (disk: Disk, directory: string, segment: Segment, count: number): Promise<void> {
+  const from = segment.indexSaved
+  const entries = { index: segment.index!.encode(from), timeindex: segment.timeIndex!.encode(from) }
+  for (const [kind, entryBytes] of [['timeindex', timeEntryBytes], ['index', offsetEntryBytes]] as const) {
+    const file = await disk.open(segmentPath(directory, segment.base, kind), 'write')
+    try {
+      await writeAt(file, [entries[kind].subarray(0, (count - from) * entryBytes)], from * entryBytes, false)
+    } finally {
+      await file.close()
+    }
+  }
+  segment.indexSaved = count
+}
+
+/** Loads a closed segment's indexes into memory. */
+export async function loadIndexes (disk: Disk, directory: string, segment: Segment): Promise<void> {
+  const { base, size } = segment
+  const index = OffsetIndex.decode(
+    base,
+    await readWhole(disk, segmentPath(directory, base, 'index')) ?? new Uint8Array(0),
+    size
+  )
+  const timeIndex = TimeIndex.decode(
+    base,
+    await readWhole(disk, segmentPath(directory, base, 'timeindex')) ?? new Uint8Array(0),
+    base + segmentSpanMax as Offset
+  )
+  segment.adopt(index, timeIndex)
+  segment.size = size
+}
+
+/** Loads a closed segment's largest timestamp and the time of its last write, unless they are already known. */
+export async function loadTimes (disk: Disk, directory: string, segment: Segment): Promise<void> {
+  const { base, version } = segment
+  if (segment.maxTimestamp === undefined) await loadMaxTimestamp(disk, directory, segment)
+  const writtenMs = segment.writtenMs ?? (await disk.stat(segmentPath(directory, base, 'log')))?.modifiedMs
+  if (segment.version === version) segment.writtenMs = writtenMs ?? segment.firstMs
+}
+
+/** Loads the largest timestamp of a closed segment from the end of its time index; -1 if the index has no entry. */
+async function loadMaxTimestamp (disk: Disk, directory: string, segment: Segment): Promise<void> {
+  const bytes = await readWhole(disk, segmentPath(directory, segment.base, 'timeindex')) ?? new Uint8Array(0)
+  const index = TimeIndex.decode(segment.base, bytes, segment.base + segmentSpanMax as Offset)
+  segment.maxTimestamp = index.lastTimestamp
+  if (index.count > 0) segment.maxTimestampOffset = index.offsetAt(index.count - 1)
+}
+
+/**
+ * Returns the position and base offset of the batch that contains `offset`, or the end of the written data if there is
+ * none.
+ */
+export async function findBatch (
+  disk: Disk,
+  directory: string,
+  segment: Segment,
+  offset: Offset
+): Promise<{ position: number, base: number }> {
+  const index = segment.index ??
+    OffsetIndex.decode(
+      segment.base,
+      await readWhole(disk, segmentPath(directory, segment.base, 'index')) ?? new Uint8Array(0),
+      segment.size
+    )
+  let found = { position: segment.writtenSize, base: Infinity }
+  await walkBatches(
+    disk,
+    segmentPath(directory, segment.base, 'log'),
+    index.floorPosition(offset),
+    segment.writtenSize,
+    (bytes, at, position) => {
+      if (nextOffsetOf(bytes, at) <= offset) return true
+      found = { position, base: baseOffsetOf(bytes, at) }
+      return false
+    }
+  )
+  return found
+}
+
+/** Durably truncates a file that is not open. */
+export async function cutFile (disk: Disk, path: string, size: number): Promise<void> {
+  const file = await disk.open(path, 'write')
+  try {
+    await file.truncate(size)
+    await syncFile(file)
+  } finally {
+    await file.close()
+  }
+}
+
+/** Drops the index entries from `count` on, because they point at truncated bytes that other batches may replace. */
+export async function cutIndexes (disk: Disk, directory: string, segment: Segment, count: number): Promise<void> {
+  for (const [kind, entryBytes] of [['index', offsetEntryBytes], ['timeindex', timeEntryBytes]] as const) {
+    const path = segmentPath(directory, segment.base, kind)
+    const stat = await disk.stat(path)
+    if (stat !== undefined && stat.size > count * entryBytes) await cutFile(disk, path, count * entryBytes)
+  }
+}
+
+/** Durably removes segments and their indexes, in the given order. */
+export async function removeSegments (disk: Disk, directory: string, segments: readonly Segment[]): Promise<void> {
+  for (const segment of segments) {
+    const { file } = segment
+    segment.file = undefined
+    await file?.close()
+    // Remove the `.aborted` file first. If a crash left it without its segment, nothing would ever delete it.
+    for (const kind of ['aborted', 'log', 'index', 'timeindex'] as const) {
+      await disk.remove(segmentPath(directory, segment.base, kind))
+    }
+  }
+  await disk.syncFolder(directory)
+}

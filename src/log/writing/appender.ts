@@ -1,0 +1,411 @@
+/**
+ * Buffers the tail of one log in blocks from the thread's pool. An append is copied here once. It is written to disk
+ * from here as part of a group write, and serves reads until its block is needed elsewhere.
+ *
+ * ```
+ *   first                 unwritten                    last
+ *   [ written, readable ] [ written | not yet written ][ not yet … ]
+ *                                   ^unwrittenAt
+ *     a group = the unwritten bytes of one segment, up to the size limit of a group
+ * ```
+ * A small batch lies within one block, so that it can be read in one piece. A larger batch spans as many blocks as it
+ * needs, with its whole header in the first. Each block belongs to one segment.
+ *
+ * A batch can be lent for a moment. It gets its blocks like any other, but the copies into those that it fills are put
+ * off. If a group takes such a block first, the write reads the lent bytes, and the block stays hollow.
+ */
+import type { Offset, Term } from '../../base/ids.ts'
+import { assert } from '../../base/assert.ts'
+import { copyBytes } from '../../base/copy-bytes.ts'
+import {
+  baseOffsetOf,
+  batchBytesOf,
+  batchHeaderBytes,
+  isHidden,
+  nextOffsetOf,
+  stamp
+} from '../../record/record-batch.ts'
+import type { Block, BlockHolder, BlockPool } from './block-pool.ts'
+
+/**
+ * The limit on blocks that one log keeps in memory to serve reads after they are written. Other logs may reclaim them.
+ */
+const tailBlocksMax = 16
+/** A consumer that is at most this far behind another finds its batch without a search from the block's start. */
+const trailBytes = 4096
+/**
+ * The size limit of a group write: all of its batches begin within this many bytes of its start. The last batch may end
+ * beyond that.
+ */
+export const groupBytesMax = 4 << 20
+
+export class Appender implements BlockHolder {
+  readonly #pool: BlockPool
+  #first: Block | undefined
+  #last: Block | undefined
+  #blocks = 0
+  /** The first block with unwritten bytes, and their position in it. */
+  #unwritten: Block | undefined
+  #unwrittenAt = 0
+  /** The last block of the group that is being written, and the position in it where the group ends. */
+  #groupLast: Block | undefined
+  #groupUsed = 0
+  /** Whether the group has hollow blocks, which must be neither read nor written again. */
+  #isHollow = false
+  #hasLoan = false
+  /** The position where the last read ended, which is where the next one most likely begins. */
+  #hintBlock: Block | undefined
+  #hintAt = 0
+  #hintOffset = -1
+  /** A position in that block shortly before the last read, because other consumers often follow close behind. */
+  #hintStart = 0
+  /** The position where the last {@link gather} ended. Followers nearly always read sequentially. */
+  #gatherBlock: Block | undefined
+  #gatherAt = 0
+  #gatherOffset = -1
+  /** The position in the segment's file of the bytes that the last {@link read} returned. */
+  readPosition = 0
+  readonly #parts: Uint8Array[] = []
+  /**
+   * The file position and the offset at which the current group write ends. The offset is -1 if that is the log end.
+   */
+  groupEndPosition = 0
+  groupEndOffset = -1
+
+  constructor (pool: BlockPool) {
+    this.#pool = pool
+  }
+
+  get hasUnwritten (): boolean {
+    return this.#unwritten !== undefined
+  }
+
+  /** Whether a group was taken for writing and its outcome has not been reported yet. */
+  get groupTaken (): boolean {
+    return this.#groupLast !== undefined
+  }
+
+  /** The base offset of the segment that the next group belongs to. */
+  get unwrittenSegmentBase (): number {
+    return this.#unwritten!.segmentBase
+  }
+
+  /** The position of the next group in its segment's file. */
+  get unwrittenPosition (): number {
+    return this.#unwritten!.position + this.#unwrittenAt
+  }
+
+  /**
+   * Copies the batch to the end of the buffer, and stamps it with its offset and term. `position` is its future
+   * position in the segment's file.
+   *
+   * @param isLent  whether the batch stays unchanged until the caller calls {@link copyLent}
+   */
+  append (
+    batch: Uint8Array,
+    segmentBase: Offset,
+    position: number,
+    baseOffset: Offset,
+    term: Term,
+    endOffset: Offset,
+    isLent = false
+  ): void {
+    let block = this.#last
+    const bytes = batch.length
+    let freeBytes = block === undefined || block.segmentBase !== segmentBase ? 0 : block.bytes.length - block.used
+    if (freeBytes < bytes && (freeBytes < batchHeaderBytes || bytes <= this.#pool.blockBytes >> 2)) {
+      block = this.#addBlock(segmentBase, position)
+      freeBytes = block.bytes.length
+    } else if (block!.retired) this.#pool.pin(block!)
+    const at = block!.used
+    if (this.#unwritten === undefined) {
+      this.#unwritten = block
+      this.#unwrittenAt = at
+    }
+    if (block!.firstAt < 0) {
+      block!.firstAt = at
+      block!.firstOffset = baseOffset
+    }
+    if (isHidden(batch, 0)) block!.hasHidden = true
+    if (bytes <= freeBytes) {
+      copyBytes(batch, block!.bytes, at)
+      block!.used = at + bytes
+    } else this.#appendSpread(block!, batch, segmentBase, isLent)
+    stamp(block!.bytes, at, baseOffset, term)
+    const last = this.#last!
+    if (last === block) {
+      last.wholeEnd = last.used
+      last.wholeEndOffset = endOffset
+    }
+  }
+
+  /** Makes the copies that were put off and are still needed. */
+  copyLent (): void {
+    if (!this.#hasLoan) return
+    this.#hasLoan = false
+    for (let block = this.#unwritten; block !== undefined; block = block.next) {
+      if (block.uncopied !== undefined) copyBytes(block.uncopied, block.bytes, 0)
+      block.uncopied = undefined
+    }
+  }
+
+  /**
+   * Returns the byte ranges for the next group write. They are valid until the next call, or the end of a loan.
+   *
+   * No batch begins {@link groupBytesMax} or more after the group's start. Recovery relies on this: a valid batch that
+   * far after an invalid one belongs to a later write, so the invalid one had been completely written and acknowledged.
+   * A group may end inside a block, at the end of a batch that spans blocks.
+   */
+  takeGroup (): Uint8Array[] {
+    assert(this.#unwritten !== undefined && this.#groupLast === undefined, 'one group at a time, never an empty one')
+    assert(!this.#isHollow, 'a failed group is discarded')
+    const parts = this.#parts
+    parts.length = 0
+    let block: Block | undefined = this.#unwritten
+    const segmentBase = block.segmentBase
+    let bytes = 0
+    for (let from = this.#unwrittenAt; block !== undefined && block.segmentBase === segmentBase; from = 0) {
+      const isFull = bytes >= groupBytesMax - this.#pool.blockBytes && block.firstAt >= 0
+      const end = isFull ? block.firstAt : block.used
+      if (end > from) {
+        const isWhole = from === 0 && end === block.bytes.length
+        parts.push(isWhole ? block.uncopied ?? block.bytes : block.bytes.subarray(from, end))
+        if (block.uncopied !== undefined) this.#isHollow = true
+        block.uncopied = undefined
+        bytes += end - from
+        this.#groupLast = block
+        this.#groupUsed = end
+      }
+      if (isFull) break
+      block = block.next
+    }
+    this.groupEndPosition = this.#groupLast!.position + this.#groupUsed
+    this.groupEndOffset = block === undefined ? -1 : block.firstOffset
+    return parts
+  }
+
+  /**
+   * Completes the group write. The pool may now reclaim the fully written blocks, and the remaining bytes start the
+   * next group.
+   */
+  groupDone (): void {
+    const last = this.#groupLast!
+    this.#groupLast = undefined
+    let block = this.#unwritten!
+    while (block !== last) {
+      this.#pool.retire(block)
+      block = block.next!
+    }
+    if (last.used > this.#groupUsed) {
+      this.#unwritten = last
+      this.#unwrittenAt = this.#groupUsed
+    } else {
+      this.#pool.retire(last)
+      this.#unwritten = last.next
+      this.#unwrittenAt = 0
+    }
+    const keptBlocks = this.#isHollow ? 0 : tailBlocksMax
+    // The parts would keep the lender's whole buffer alive.
+    if (this.#isHollow) this.#parts.length = 0
+    this.#isHollow = false
+    while (this.#blocks > keptBlocks && this.#first!.retired) {
+      const oldest = this.#first!
+      this.#forgetFirst(oldest)
+      this.#pool.give(oldest)
+    }
+  }
+
+  /** Abandons the group write. The group's bytes stay unwritten. */
+  groupFailed (): void {
+    this.#groupLast = undefined
+  }
+
+  /** Discards the blocks of the closed segments below `end`, so that reads go to their files. */
+  dropBelow (end: Offset): void {
+    for (let block = this.#first; block !== undefined && block.segmentBase < end; block = this.#first) {
+      assert(block.retired, 'the blocks of a closed segment are written')
+      this.#forgetFirst(block)
+      this.#pool.give(block)
+    }
+  }
+
+  /** Discards all buffered bytes, written or not. */
+  clear (): void {
+    assert(this.#groupLast === undefined, 'no group is being written')
+    for (let block = this.#first; block !== undefined;) {
+      const next: Block | undefined = block.next
+      this.#pool.give(block)
+      block = next
+    }
+    this.#first =
+      this.#last =
+      this.#unwritten =
+      this.#hintBlock =
+      this.#gatherBlock =
+        undefined
+    this.#blocks = 0
+    this.#isHollow = false
+  }
+
+  /**
+   * Returns whole batches, from the one that contains `offset` up to `endOffset`, as a view that is valid until the
+   * caller's turn ends. Returns undefined if they are not in memory in one piece.
+   *
+   * @param endOffset    exclusive; a batch boundary above `offset`
+   * @param maxBytes     the size limit, although at least one whole batch is returned
+   * @param always       whether to return batches even if a read of the file would return more
+   * @param visibleOnly  whether to omit broker-only control batches: leading ones are skipped, and the next ends the
+   *   read
+   */
+  read (
+    offset: Offset,
+    endOffset: Offset,
+    maxBytes: number,
+    always: boolean,
+    visibleOnly: boolean
+  ): Uint8Array | undefined {
+    let block: Block | undefined
+    let at: number
+    if (offset === this.#hintOffset && this.#hintBlock !== undefined && this.#hintAt < this.#hintBlock.wholeEnd) {
+      block = this.#hintBlock
+      at = this.#hintAt
+    } else {
+      block = this.#first
+      while (block !== undefined && block.wholeEndOffset <= offset) block = block.next
+      if (block === undefined || block.firstOffset > offset) return undefined
+      const followsHint = block === this.#hintBlock && baseOffsetOf(block.bytes, this.#hintStart) <= offset
+      at = followsHint ? this.#hintStart : block.firstAt
+      while (nextOffsetOf(block.bytes, at) <= offset) at += batchBytesOf(block.bytes, at)
+    }
+    const { bytes } = block
+    let { wholeEnd, wholeEndOffset } = block
+    if (visibleOnly && block.hasHidden) {
+      while (at < wholeEnd && isHidden(bytes, at)) at += batchBytesOf(bytes, at)
+      if (at >= wholeEnd || baseOffsetOf(bytes, at) >= endOffset) return undefined
+      let next = at
+      for (; next < wholeEnd && !isHidden(bytes, next); next += batchBytesOf(bytes, next)) {
+        wholeEndOffset = nextOffsetOf(bytes, next)
+      }
+      wholeEnd = next
+    }
+    let end = wholeEnd
+    let nextOffset = wholeEndOffset
+    if (wholeEndOffset > endOffset || wholeEnd - at > maxBytes) {
+      end = at
+      do {
+        nextOffset = nextOffsetOf(bytes, end)
+        end += batchBytesOf(bytes, end)
+      } while (nextOffset < endOffset && end < wholeEnd && end + batchBytesOf(bytes, end) - at <= maxBytes)
+    } else if (nextOffset < endOffset && !always) return undefined
+    this.#pool.lend(block)
+    if (block !== this.#hintBlock || at < this.#hintStart || at - this.#hintStart > 2 * trailBytes) this.#hintStart = at
+    else if (at - this.#hintStart > trailBytes) this.#hintStart += batchBytesOf(bytes, this.#hintStart)
+    this.#hintBlock = block
+    this.#hintAt = end
+    this.#hintOffset = nextOffset
+    this.readPosition = block.position + at
+    return bytes.subarray(at, end)
+  }
+
+  /**
+   * Adds views of whole batches to `into`, starting with the batch that begins at `offset` and spanning as many blocks
+   * as needed. The views are valid until the caller's turn ends. Returns undefined if the first batch is not in memory.
+   *
+   * @param endOffset  exclusive; a batch boundary above `offset`
+   * @param bytesMax   the size limit, although at least one whole batch is returned
+   */
+  gather (
+    offset: Offset,
+    endOffset: Offset,
+    bytesMax: number,
+    into: Uint8Array[]
+  ): { readonly bytes: number, readonly endOffset: Offset } | undefined {
+    if (this.#isHollow) return undefined
+    this.copyLent()
+    let block: Block | undefined
+    let at = 0
+    if (offset === this.#gatherOffset && this.#gatherBlock !== undefined) {
+      block = this.#gatherBlock
+      at = this.#gatherAt
+    } else {
+      for (let next = this.#first; next !== undefined && next.firstOffset <= offset; next = next.next) {
+        if (next.firstOffset >= 0) block = next
+      }
+      if (block === undefined) return undefined
+      at = block.firstAt
+      while (at < block.used && nextOffsetOf(block.bytes, at) <= offset) at += batchBytesOf(block.bytes, at)
+      if (at >= block.used || baseOffsetOf(block.bytes, at) !== offset) return undefined
+    }
+    this.#pool.lend(block)
+    let from = at
+    let bytes = 0
+    let end = offset
+    do {
+      // A batch that did not fit after the previous one begins in the next block.
+      if (at >= block!.used) {
+        if (at > from) into.push(block!.bytes.subarray(from, at))
+        block = block!.next!
+        this.#pool.lend(block)
+        from = at = 0
+      }
+      const size = batchBytesOf(block!.bytes, at)
+      if (bytes > 0 && bytes + size > bytesMax) break
+      end = nextOffsetOf(block!.bytes, at) as Offset
+      bytes += size
+      let left = size
+      while (left > block!.used - at) {
+        left -= block!.used - at
+        into.push(block!.bytes.subarray(from, block!.used))
+        block = block!.next!
+        this.#pool.lend(block)
+        from = at = 0
+      }
+      at += left
+    } while (end < endOffset)
+    if (at > from) into.push(block!.bytes.subarray(from, at))
+    this.#gatherBlock = block
+    this.#gatherAt = at
+    this.#gatherOffset = end
+    return { bytes, endOffset: end }
+  }
+
+  blockLost (block: Block): void {
+    assert(block === this.#first, 'blocks are taken oldest first')
+    this.#forgetFirst(block)
+  }
+
+  #forgetFirst (block: Block): void {
+    this.#first = block.next
+    if (this.#last === block) this.#last = undefined
+    if (this.#hintBlock === block) this.#hintBlock = undefined
+    if (this.#gatherBlock === block) this.#gatherBlock = undefined
+    this.#blocks--
+  }
+
+  #addBlock (segmentBase: Offset, position: number): Block {
+    const block = this.#pool.take(this)
+    block.segmentBase = segmentBase
+    block.position = position
+    if (this.#last === undefined) this.#first = block
+    else this.#last.next = block
+    this.#last = block
+    this.#blocks++
+    return block
+  }
+
+  #appendSpread (first: Block, batch: Uint8Array, segmentBase: Offset, isLent: boolean): void {
+    this.#hasLoan ||= isLent
+    let block = first
+    for (let at = 0;;) {
+      const piece = Math.min(batch.length - at, block.bytes.length - block.used)
+      const source = batch.subarray(at, at + piece)
+      // The first block is always copied, because its header is stamped.
+      if (isLent && at > 0 && piece === block.bytes.length) block.uncopied = source
+      else copyBytes(source, block.bytes, block.used)
+      block.used += piece
+      at += piece
+      if (at === batch.length) return
+      block = this.#addBlock(segmentBase, block.endPosition)
+    }
+  }
+}

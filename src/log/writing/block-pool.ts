@@ -1,0 +1,172 @@
+/**
+ * The append buffers of one thread. Blocks have one size and are reused, because writing to a recently used page costs
+ * a fraction of touching a fresh one.
+ *
+ * ```
+ *   free ──take──> pinned (holds bytes not yet written) ──retire──> retired (written; still serves reads of the tail)
+ *    ^                 ^                                               │      │
+ *    └──── give ───────┼───────────── give ────────────────────────────┘      │
+ *                      └── pin (more is appended) / take by another log ──────┘
+ * ```
+ * When a log needs memory, the pool reclaims the oldest retired block from any log, so an idle log costs nothing. If
+ * all blocks are pinned, `take` allocates an extra one instead of failing. Admission control bounds the pinned bytes;
+ * this pool does not.
+ */
+import { assert } from '../../base/assert.ts'
+
+export interface BlockHolder {
+  /** Called when the pool reclaims the holder's oldest block. The holder must drop its references to it. */
+  blockLost(block: Block): void
+}
+
+export class Block {
+  readonly bytes: Uint8Array<ArrayBuffer>
+  /** The part of a lent batch that fills this block, until it is copied or taken for a write. */
+  uncopied: Uint8Array | undefined
+  /** The number of bytes in use, counted from the start. */
+  used = 0
+  /** The position and offset of the first batch that begins in this block; -1 if none does. */
+  firstAt = -1
+  firstOffset = -1
+  /** The position and offset after the last batch that lies wholly in this block; -1 if none does. */
+  wholeEnd = -1
+  wholeEndOffset = -1
+  /** Whether a control batch that clients must not see begins in this block. */
+  hasHidden = false
+  /** The position of `bytes[0]` in the segment's file. */
+  position = 0
+  /** The base offset of the segment that the bytes belong to. */
+  segmentBase = -1
+  holder: BlockHolder | undefined
+  /** The next newer block of the same log. */
+  next: Block | undefined
+  /** The block's neighbours in the pool's list of retired blocks. */
+  older: Block | undefined
+  younger: Block | undefined
+  retired = false
+  /** The last event loop turn in which a reader got views of this block. The block is not reused during that turn. */
+  lentIn = -1
+
+  constructor (bytes: number) {
+    this.bytes = new Uint8Array(bytes)
+  }
+
+  get endPosition (): number {
+    return this.position + this.used
+  }
+}
+
+export class BlockPool {
+  readonly blockBytes: number
+  readonly #blocksMax: number
+  readonly #turn: () => number
+  readonly #free: Block[] = []
+  #oldest: Block | undefined
+  #youngest: Block | undefined
+  #blocks = 0
+  #retired = 0
+
+  /**
+   * @param bytesMax  the memory for the tails of all logs on the thread: `performance.write_cache_size`
+   * @param turn      returns the thread's turn number. Bytes that were lent in a turn must not change until it ends.
+   */
+  constructor (bytesMax: number, blockBytes = 65536, turn: () => number = () => -1) {
+    this.blockBytes = blockBytes
+    this.#turn = turn
+    this.#blocksMax = Math.max(2, Math.floor(bytesMax / blockBytes))
+  }
+
+  /** The total size of the blocks that hold unwritten bytes. */
+  get pinnedBytes (): number {
+    return (this.#blocks - this.#free.length - this.#retired) * this.blockBytes
+  }
+
+  /** The total size of all blocks, free ones included. */
+  get bytes (): number {
+    return this.#blocks * this.blockBytes
+  }
+
+  /** Returns an empty, pinned block. Never fails. */
+  take (holder: BlockHolder): Block {
+    let block = this.#free.pop() ?? this.#takeOldest()
+    if (block === undefined) {
+      this.#blocks++
+      block = new Block(this.blockBytes)
+    }
+    // Shrink towards the limit if extra blocks were allocated while all blocks were pinned or lent.
+    if (this.#blocks > this.#blocksMax && this.#takeOldest() !== undefined) this.#blocks--
+    block.used = 0
+    block.firstAt =
+      block.firstOffset =
+      block.wholeEnd =
+      block.wholeEndOffset =
+        -1
+    block.hasHidden = false
+    block.next = undefined
+    block.lentIn = -1
+    block.holder = holder
+    return block
+  }
+
+  /**
+   * Takes the oldest fully written block from its log, if the pool has reached its limit and no reader is using the
+   * block.
+   */
+  #takeOldest (): Block | undefined {
+    const block = this.#oldest
+    if (block === undefined || this.#blocks < this.#blocksMax || this.#isLent(block)) return undefined
+    this.#unlink(block)
+    block.holder!.blockLost(block)
+    return block
+  }
+
+  /** Marks a block as fully written, so that the pool may reclaim it. */
+  retire (block: Block): void {
+    assert(!block.retired, 'a block is retired once')
+    block.retired = true
+    block.older = this.#youngest
+    block.younger = undefined
+    if (this.#youngest === undefined) this.#oldest = block
+    else this.#youngest.younger = block
+    this.#youngest = block
+    this.#retired++
+  }
+
+  /** Protects a fully written block from being reclaimed, because more bytes are appended to it. */
+  pin (block: Block): void {
+    this.#unlink(block)
+  }
+
+  /** Takes back a block that its holder no longer needs. */
+  give (block: Block): void {
+    if (block.retired) this.#unlink(block)
+    block.holder = undefined
+    block.uncopied = undefined
+    block.next = undefined
+    // A reader may still hold views of the block in this turn. The block is then left to the garbage collector, as is
+    // any block above the pool's limit.
+    if (this.#blocks > this.#blocksMax || this.#isLent(block)) this.#blocks--
+    else this.#free.push(block)
+  }
+
+  /** Records that views of the block are in use until this turn ends. */
+  lend (block: Block): void {
+    block.lentIn = this.#turn()
+  }
+
+  #isLent (block: Block): boolean {
+    return block.lentIn >= 0 && block.lentIn === this.#turn()
+  }
+
+  #unlink (block: Block): void {
+    assert(block.retired, 'only retired blocks are in the list')
+    block.retired = false
+    if (block.older === undefined) this.#oldest = block.younger
+    else block.older.younger = block.younger
+    if (block.younger === undefined) this.#youngest = block.older
+    else block.younger.older = block.older
+    block.older = undefined
+    block.younger = undefined
+    this.#retired--
+  }
+}

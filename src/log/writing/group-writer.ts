@@ -1,0 +1,217 @@
+/**
+ * Performs a log's group writes, one at a time. A group is the unwritten batches of one segment, and is written on this
+ * thread or in libuv's pool. In flush mode `always` it becomes durable in one of three ways:
+ *
+ * ```
+ *  small, while other logs sync too    plain write, then a record of the journal
+ *  behind such groups                  plain write, then the log syncs the whole file
+ *  otherwise                           synced write
+ * ```
+ * The completion message is one reused object, so a group write allocates no closure.
+ */
+import type { Clock } from '../../base/clock.ts'
+import type { Post } from '../../base/effect.ts'
+import type { Offset } from '../../base/ids.ts'
+import type { Appender } from './appender.ts'
+import type { LogPoint } from '../recovery/checkpoint.ts'
+import type { Journal, Ticket } from '../journal/journal.ts'
+import { journalPace, type ThreadJournals } from '../journal/thread-journals.ts'
+import type { LogConfig } from '../log-config.ts'
+import type { LogFiles } from '../log-files.ts'
+import type { LogWritten } from '../log-message.ts'
+import { Padding } from './padding.ts'
+import type { Segment } from '../segments/segment.ts'
+
+/**
+ * A group of up to this size may go into a journal. As a synced write that extends the file, it also preallocates zeros
+ * after its data.
+ */
+const smallGroupBytes = 65536
+const preallocateBytesMin = 65536
+const preallocateBytesMax = 1 << 20
+/** Allocated on first use, because it would stay resident on a thread that never needs it. */
+let zeros: Uint8Array | undefined
+const zerosOf = (bytes: number): Uint8Array => (zeros ??= new Uint8Array(preallocateBytesMax)).subarray(0, bytes)
+/**
+ * A write on this thread counts as slow above `slowWriteMs`, although the thread may merely have been descheduled. When
+ * slow writes exceed `slowTotalMsMax` within a second, writes move to libuv's pool for a second.
+ */
+const slowWriteMs = 5
+const slowTotalMsMax = 50
+const slowWindowMs = 1000
+
+/** Reports each group write for metrics: its size, its duration, and whether it was synced. */
+export type OnGroup = (bytes: number, tookMs: number, synced: boolean) => void
+
+export interface GroupWriterOptions {
+  readonly clock: Clock
+  readonly journals?: ThreadJournals | undefined
+  readonly onGroup?: OnGroup
+}
+
+export class GroupWriter {
+  readonly #appender: Appender
+  readonly #files: LogFiles
+  readonly #journals: ThreadJournals | undefined
+  readonly #clock: Clock
+  readonly #onGroup: OnGroup
+  readonly #padding = new Padding()
+  #startMs = 0
+  readonly #message: LogWritten = { kind: 'log-written', error: undefined }
+  #post: Post | undefined
+  #preallocateBytes = preallocateBytesMin
+  #slowUntilMs = 0
+  #slowSinceMs = -Infinity
+  #slowTotalMs = 0
+  #inFlight = false
+  /** Resolves {@link settled} when the write in flight completes. */
+  #settled: (() => void) | undefined
+  /** The end of the written log once the current write completes. */
+  end: LogPoint
+  bytes = 0
+  /** Whether the group, and everything before it, is synced in the segment when the write completes. */
+  synced = false
+  /** Whether the log must still sync the segment after the write has completed, to make the group durable. */
+  needsSync = false
+  /** Whether the flush mode requires the group to be durable. */
+  #isAlways = false
+  /** The ticket under which the group goes into the journal once it is written, and the bytes for that. */
+  #ticket: Ticket | undefined
+  #parts: readonly Uint8Array[] = []
+  /** The number of groups that could have shared a sync, since the log last asked for a ticket. */
+  #sharableGroups = 0
+
+  constructor (appender: Appender, files: LogFiles, { clock, journals, onGroup = () => {} }: GroupWriterOptions) {
+    this.#appender = appender
+    this.#files = files
+    this.#clock = clock
+    this.#journals = journals
+    this.#onGroup = onGroup
+    this.end = files.written
+  }
+
+  /** Returns the journal from which the log should take a ticket before its next group; usually undefined. */
+  journalToJoin (): Journal | undefined {
+    if (this.#sharableGroups < journalPace.groupsBeforeTicket || !this.#files.canTakeTicket) return undefined
+    this.#sharableGroups = 0
+    return this.#journals?.request()
+  }
+
+  /**
+   * Writes the unwritten batches of the newest file, then posts one 'log-written'. With `sync`, they are then on disk,
+   * in the segment or the journal, unless {@link needsSync} is set.
+   */
+  write (sync: boolean, config: LogConfig, logEndOffset: Offset, post: Post): void {
+    const { writing: segment, ticket, canWriteSynced } = this.#files
+    const position = this.#appender.unwrittenPosition
+    const startMs = this.#startMs = this.#clock.monotonicMs()
+    const isSlow = startMs < this.#slowUntilMs
+    // The pool and the journal may read the group after lent bytes have changed.
+    if (sync || isSlow) this.#appender.copyLent()
+    const parts = this.#parts = this.#appender.takeGroup()
+    const { groupEndOffset, groupEndPosition } = this.#appender
+    this.end = {
+      offset: groupEndOffset < 0 ? logEndOffset : groupEndOffset as Offset,
+      segmentBase: segment.base,
+      segmentSize: groupEndPosition
+    }
+    this.bytes = groupEndPosition - position
+    this.#post = post
+    this.#inFlight = true
+    this.#isAlways = sync
+    const isSharable = sync && this.#journals?.groupBegan() === true && this.bytes <= smallGroupBytes
+    if (isSharable && ticket === undefined) this.#sharableGroups++
+    this.#ticket = isSharable ? ticket : undefined
+    this.needsSync = sync && ticket !== undefined && (isSharable || !canWriteSynced)
+    this.synced = sync && !this.needsSync
+    if (this.synced) {
+      const isLast = groupEndPosition === segment.size
+      if (isLast && this.bytes <= smallGroupBytes && groupEndPosition > segment.preallocatedEnd) {
+        this.#addZeros(segment, parts, config)
+      }
+    } else if (!sync) {
+      const padBytes = this.#padding.bytesAfter(position, groupEndPosition, startMs)
+      if (padBytes > 0 && groupEndPosition + padBytes <= config.segmentBytesMax) parts.push(zerosOf(padBytes))
+    }
+    if (this.synced || isSlow) {
+      return segment.file!.write(parts, position, this.synced, this.#onWritten)
+    }
+    let error: unknown
+    try {
+      segment.file!.writeNow(parts, position)
+    } catch (thrown) {
+      error = thrown
+    }
+    const endMs = this.#clock.monotonicMs()
+    if (endMs - startMs > slowWriteMs) this.#noteSlow(endMs, endMs - startMs)
+    if (!this.#addToJournal(error)) this.#complete(endMs)
+  }
+
+  /** Returns and clears the error of the last write; undefined if it succeeded. */
+  takeError (): unknown {
+    const { error } = this.#message
+    this.#message.error = undefined
+    return error
+  }
+
+  /** Resolves when no write is in flight. */
+  async settled (): Promise<void> {
+    if (this.#inFlight) {
+      await new Promise<void>(resolve => {
+        this.#settled = resolve
+      })
+    }
+  }
+
+  /** Resets the preallocation size for a new segment. */
+  rolled (): void {
+    this.#preallocateBytes = preallocateBytesMin
+  }
+
+  readonly #onWritten = (error: Error | undefined): void => {
+    if (!this.#addToJournal(error)) this.#complete(this.#clock.monotonicMs())
+  }
+
+  /** Handles the result of the segment's write. Returns whether the group now waits for the journal. */
+  #addToJournal (error: unknown): boolean {
+    this.#message.error = error
+    const ticket = this.#ticket
+    if (ticket === undefined || error !== undefined) return false
+    const { bytes, end } = this
+    return ticket.journal.add(ticket, this.#parts, bytes, end.segmentSize - bytes, end.offset, this.#onRecorded)
+  }
+
+  readonly #onRecorded = (isDurable: boolean): void => {
+    this.needsSync = !isDurable
+    this.#complete(this.#clock.monotonicMs())
+  }
+
+  #complete (endMs: number): void {
+    this.#inFlight = false
+    if (this.#isAlways) this.#journals?.groupEnded()
+    this.#onGroup(this.bytes, endMs - this.#startMs, this.#isAlways && !this.needsSync)
+    this.#post!(this.#message)
+    this.#settled?.()
+  }
+
+  #noteSlow (nowMs: number, tookMs: number): void {
+    if (nowMs - this.#slowSinceMs > slowWindowMs) {
+      this.#slowSinceMs = nowMs
+      this.#slowTotalMs = 0
+    }
+    this.#slowTotalMs += tookMs
+    if (this.#slowTotalMs > slowTotalMsMax) this.#slowUntilMs = nowMs + slowWindowMs
+  }
+
+  /**
+   * Adds zeros to a small group that extends the file. The following writes then change no file metadata, which halves
+   * their sync time. The preallocation doubles each time, up to 1 MiB.
+   */
+  #addZeros (segment: Segment, parts: Uint8Array[], config: LogConfig): void {
+    const bytes = Math.min(this.#preallocateBytes, config.segmentBytesMax - segment.size)
+    if (bytes <= 0) return
+    parts.push(zerosOf(bytes))
+    segment.preallocatedEnd = segment.size + bytes
+    this.#preallocateBytes = Math.min(this.#preallocateBytes * 2, preallocateBytesMax)
+  }
+}

@@ -1,0 +1,179 @@
+/**
+ * AlterConfigs and IncrementalAlterConfigs. The controller changes the settings of topics and the replication rates of
+ * brokers. A broker changes its own log level, and its other settings cannot change while it runs.
+ */
+import type { ConfigChange, ConfigsAltered } from '../../../../actors/controller/messages.ts'
+import { allBrokers, isRate } from '../../../../config/replication-rates.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { brokerConfigLevel } from '../../../../base/versions.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { alterConfigs } from '../../../../protocol/apis/alter-configs.ts'
+import type { incrementalAlterConfigs } from '../../../../protocol/apis/incremental-alter-configs.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { askController } from '../ask-controller.ts'
+import { alterLoggers } from './broker-loggers.ts'
+import { configResource, done, isThisBroker, type Outcome, rejection } from './config-resources.ts'
+import { repeated } from '../distinct.ts'
+
+const deadlineMs = 30_000
+
+interface Resource {
+  readonly resourceType: number
+  readonly resourceName: string
+  readonly replace: boolean
+  readonly changes: readonly ConfigChange[]
+  /** An operation number that the protocol does not define. */
+  readonly unknownOperation?: number | undefined
+}
+
+/** Replaces all settings of a resource: those that the request does not name go back to their defaults. */
+export function handleAlterConfigs (
+  exchange: Exchange,
+  { resources, validateOnly }: RequestOf<typeof alterConfigs>,
+  context: RequestContext
+): boolean {
+  alter(
+    exchange,
+    context,
+    validateOnly,
+    resources.map(({ resourceType, resourceName, configs }) => ({
+      resourceType,
+      resourceName,
+      replace: true,
+      changes: configs.map(({ name, value }) => ({ name, operation: 'set', value }))
+    }))
+  )
+  return true
+}
+
+const operations: ReadonlyArray<ConfigChange['operation']> = ['set', 'delete', 'append', 'subtract']
+
+/** Changes individual settings of a resource. */
+export function handleIncrementalAlterConfigs (
+  exchange: Exchange,
+  { resources, validateOnly }: RequestOf<typeof incrementalAlterConfigs>,
+  context: RequestContext
+): boolean {
+  alter(
+    exchange,
+    context,
+    validateOnly,
+    resources.map(({ resourceType, resourceName, configs }) => ({
+      resourceType,
+      resourceName,
+      replace: false,
+      changes: configs.map(({ name, configOperation, value }) => ({
+        name,
+        operation: operations[configOperation] ?? 'set',
+        value
+      })),
+      unknownOperation: configs.find(({ configOperation }) => operations[configOperation] === undefined)
+        ?.configOperation
+    }))
+  )
+  return true
+}
+
+function alter (
+  exchange: Exchange,
+  context: RequestContext,
+  validateOnly: boolean,
+  resources: readonly Resource[]
+): void {
+  type Response = ResponseOf<typeof alterConfigs>
+  const keyOf = ({ resourceType, resourceName }: Resource): string => `${resourceType}/${resourceName}`
+  const twice = repeated(resources.map(keyOf))
+  const outcomes = resources.map(resource =>
+    twice.has(keyOf(resource)) ? rejection('the resource is named twice') : decidedHere(resource, validateOnly, context)
+  )
+  const undecided = (type: number): Resource[] =>
+    resources.filter(({ resourceType }, i) => outcomes[i] === undefined && resourceType === type)
+  const [topics, brokers] = [undecided(configResource.topic), undecided(configResource.broker)]
+  const respond = (decided: (resource: Resource) => Outcome): Response => ({
+    resources: resources.map((resource, i) => {
+      const { errorCode, errorMessage } = outcomes[i] ?? decided(resource)
+      return { errorCode, errorMessage, resourceType: resource.resourceType, resourceName: resource.resourceName }
+    })
+  })
+  if (topics.length + brokers.length === 0) {
+    exchange.respond(respond(() => done))
+    return
+  }
+  const ofBrokers = brokers.map(({ resourceName, replace, changes }) => ({
+    broker: resourceName === allBrokers ? allBrokers : String(context.options.broker.nodeId),
+    replace,
+    changes
+  }))
+  const request = {
+    kind: 'alter-configs',
+    topics: topics.map(({ resourceName, replace, changes }) => ({ topic: resourceName, replace, changes })),
+    ...ofBrokers.length === 0 ? {} : { brokers: ofBrokers },
+    validateOnly
+  } as const
+  askController(
+    exchange,
+    context,
+    request,
+    deadlineMs,
+    (errorCode, errorMessage) => respond(() => ({ errorCode, errorMessage })),
+    ({ results }: ConfigsAltered) => {
+      const resultOf = new Map([...topics, ...brokers].map((resource, i) => [resource, results[i]]))
+      return respond(resource =>
+        resultOf.get(resource) ?? rejection('the controller returned no result', ErrorCode.UNKNOWN_SERVER_ERROR)
+      )
+    }
+  )
+}
+
+/** Returns the result for a resource that needs no controller, or undefined if the controller has to decide. */
+function decidedHere (
+  { resourceType, resourceName, replace, changes, unknownOperation }: Resource,
+  validateOnly: boolean,
+  { options, metadata }: RequestContext
+): Outcome | undefined {
+  const [again] = repeated(changes.map(({ name }) => name))
+  if (again !== undefined) return rejection(`${again} is named twice`)
+  if (unknownOperation !== undefined) return rejection(`there is no operation ${unknownOperation}`)
+  const empty = changes.find(({ operation, value }) => value === null && operation !== 'delete')
+  if (empty !== undefined) return rejection(`${empty.name} has no value`)
+  // Deleting a setting that cannot be set succeeds, because Kafka's tools do that to clean up
+  // (kafka-reassign-partitions --verify).
+  const written = changes.filter(({ operation }) => operation !== 'delete').map(({ name }) => name)
+  const notHere = rejection(`this is broker ${options.broker.nodeId}`)
+  switch (resourceType) {
+    case configResource.topic:
+      return resourceName === '' ? rejection('the name of the topic is missing') : undefined
+    case configResource.broker:
+      return isThisBroker(resourceName, options.broker.nodeId)
+        ? decidedForBroker(written, metadata.cluster.featureLevel)
+        : notHere
+    case configResource.brokerLogger:
+      if (replace) return rejection('only IncrementalAlterConfigs can change a log level')
+      return resourceName !== allBrokers && isThisBroker(resourceName, options.broker.nodeId)
+        ? alterLoggers(changes, validateOnly, options)
+        : notHere
+    case configResource.clientMetrics:
+    case configResource.group:
+      return written.length === 0
+        ? done
+        : rejection(`resources of type ${resourceType} have no settings here`, ErrorCode.INVALID_CONFIG)
+    default:
+      return rejection(`resources of type ${resourceType} have no settings here`)
+  }
+}
+
+/** @param written  the settings that the request does not merely delete */
+function decidedForBroker (written: readonly string[], featureLevel: number): Outcome | undefined {
+  const fixed = written.find(name => !isRate(name))
+  if (fixed !== undefined) {
+    return rejection(`${fixed} cannot change while the broker runs: its settings are in its configuration`)
+  }
+  if (featureLevel >= brokerConfigLevel) return undefined
+  // The active controller may run an earlier version, which would ignore the request.
+  return written.length === 0 ? done : rejection(
+    `${written[0]} needs feature level ${brokerConfigLevel}, and the cluster is at level ${featureLevel}; ` +
+      'after all brokers are upgraded, run: ringmq cluster upgrade',
+    ErrorCode.INVALID_CONFIG
+  )
+}

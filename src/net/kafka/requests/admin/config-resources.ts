@@ -1,0 +1,23 @@
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { brokerIdOf } from '../../../../domain/thread-node.ts'
+
+/** The protocol's codes for the resource types that can have settings. */
+export const configResource = { topic: 2, broker: 4, brokerLogger: 8, clientMetrics: 16, group: 32 } as const
+
+/** The protocol's codes for the source of a value. */
+export const configSource = { topic: 1, broker: 2, allBrokers: 3, brokerFile: 4, fallback: 5, logger: 6 } as const
+
+/** The result for one resource. */
+export interface Outcome {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+}
+export const done: Outcome = { errorCode: ErrorCode.NONE, errorMessage: null }
+export const rejection = (errorMessage: string, errorCode: number = ErrorCode.INVALID_REQUEST): Outcome => ({
+  errorCode,
+  errorMessage
+})
+
+/** Returns whether a request is about this broker. An empty name stands for the defaults of all brokers. */
+export const isThisBroker = (resourceName: string, nodeId: number): boolean =>
+  resourceName === '' || (/^\d+$/.test(resourceName) && brokerIdOf(Number(resourceName)) === nodeId)

@@ -1,0 +1,203 @@
+/** DescribeConfigs and ListConfigResources for topics and brokers, served from this thread's copy of the metadata. */
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { allBrokers, type BrokerConfigs, rateSettings } from '../../../../config/replication-rates.ts'
+import type { DescribedSetting } from '../../../../config/setting-value.ts'
+import { canonicalValue, topicNameProblem, topicSettings, type TopicSetting } from '../../../../config/topic-config.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { describeConfigs } from '../../../../protocol/apis/describe-configs.ts'
+import type { listConfigResources } from '../../../../protocol/apis/list-config-resources.ts'
+import { settingsInForce } from '../../../gateway/claims.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { loggers } from './broker-loggers.ts'
+import { liveBrokers } from './cluster.ts'
+import { configResource, configSource, isThisBroker, type Outcome, rejection } from './config-resources.ts'
+import { mergedBy } from '../distinct.ts'
+
+type Result = ResponseOf<typeof describeConfigs>['results'][number]
+type Entry = Result['configs'][number]
+type Settings = ReadonlyMap<string, DescribedSetting>
+interface Synonym {
+  readonly name: string
+  readonly value: string
+  readonly source: number
+}
+interface Detail {
+  readonly synonyms?: boolean
+  readonly documentation?: boolean
+}
+
+const typeCodes = { boolean: 1, string: 2, int: 3, long: 5, double: 6, list: 7 } as const
+/** If a response has more resources than this, the client's next request waits until the response is sent. */
+const largeResponse = 100
+
+export function handleDescribeConfigs (
+  exchange: Exchange,
+  request: RequestOf<typeof describeConfigs>,
+  context: RequestContext
+): boolean {
+  const { includeSynonyms, includeDocumentation } = request
+  // A resource that is listed several times gets one result with all requested keys. No keys means every setting.
+  const resources = mergedBy(
+    request.resources,
+    ({ resourceType, resourceName }) => `${resourceType}/${resourceName}`,
+    same => ({
+      ...same[0]!,
+      configurationKeys: same.some(({ configurationKeys }) => wantsAll(configurationKeys))
+        ? null
+        : same.flatMap(({ configurationKeys }) => configurationKeys!)
+    })
+  )
+  const detail = { synonyms: includeSynonyms, documentation: includeDocumentation }
+  const ofTopic = topicDescriber(context.options.brokerSettings, detail)
+  const results = resources.map(({ resourceType, resourceName, configurationKeys }): Result => {
+    const described = describe(resourceType, resourceName, context, ofTopic, detail)
+    if ('errorCode' in described) return { ...described, resourceType, resourceName, configs: [] }
+    const keys = wantsAll(configurationKeys) ? null : new Set(configurationKeys)
+    const configs = keys === null ? described : described.filter(({ name }) => keys.has(name))
+    return { errorCode: ErrorCode.NONE, errorMessage: null, resourceType, resourceName, configs }
+  })
+  if (results.length > largeResponse) exchange.session.holdForLargeResponse()
+  exchange.respond({ results } satisfies ResponseOf<typeof describeConfigs>)
+  return true
+}
+
+const wantsAll = (keys: readonly string[] | null): keys is null => keys === null || keys.length === 0
+
+function describe (
+  type: number,
+  name: string,
+  { options, metadata, gateway }: RequestContext,
+  ofTopic: ReturnType<typeof topicDescriber>,
+  detail: Detail
+): readonly Entry[] | Outcome {
+  const { nodeId } = options.broker
+  switch (type) {
+    case configResource.topic: {
+      const problem = topicNameProblem(name)
+      if (problem !== undefined) return rejection(problem, ErrorCode.INVALID_TOPIC_EXCEPTION)
+      const topic = metadata.byName(name)
+      return topic === undefined
+        ? rejection(`there is no topic ${name}`, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+        : ofTopic(settingsInForce(topic, gateway))
+    }
+    case configResource.broker: {
+      if (!isThisBroker(name, nodeId)) return rejection(`this is broker ${nodeId}`)
+      const stored = metadata.cluster.brokerConfigs ?? {}
+      if (name === allBrokers) return storedRates(stored, [allBrokers], detail)
+      const configured = Array.from(
+        options.brokerSettings.values(),
+        setting => entryOf(setting, synonymsOf(setting), setting.value, true, detail)
+      )
+      return [...configured, ...storedRates(stored, [String(nodeId), allBrokers], detail)]
+    }
+    case configResource.brokerLogger:
+      if (name === allBrokers || !isThisBroker(name, nodeId)) return rejection(`this is broker ${nodeId}`)
+      return loggers(options).map(({ name, value }) => ({
+        ...entryOf({ name, type: 'string', doc: 'The lowest level that is logged.' }, [], value, false, detail),
+        configSource: configSource.logger
+      }))
+    case configResource.clientMetrics:
+    case configResource.group:
+      return name === '' ? rejection('the name is missing') : []
+    default:
+      return rejection(`resources of type ${type} have no settings here`)
+  }
+}
+
+/**
+ * Describes the replication throttle settings that have a value.
+ * @param brokers  the keys of `stored` that apply, in order of precedence
+ */
+function storedRates (stored: BrokerConfigs, brokers: readonly string[], detail: Detail): Entry[] {
+  return rateSettings.flatMap(setting => {
+    const { name } = setting
+    const synonyms = brokers.flatMap(broker => {
+      const value = stored[broker]?.[name]
+      const source = broker === allBrokers ? configSource.allBrokers : configSource.broker
+      return value === undefined ? [] : [{ name, value, source }]
+    })
+    return synonyms.length === 0 ? [] : [entryOf(setting, synonyms, synonyms[0]!.value, false, detail)]
+  })
+}
+
+/**
+ * Returns a function that describes all settings of a topic, given its overrides. The entries for the broker's defaults
+ * are shared between topics.
+ */
+export function topicDescriber (
+  broker: Settings,
+  detail: Detail = {}
+): (own: Readonly<Record<string, string>>) => readonly Entry[] {
+  const describe = (setting: TopicSetting, own: string | undefined): Entry => {
+    const { name, brokerWide, fallback } = setting
+    const defaults = synonymsOf(broker.get(brokerWide ?? ''))
+    const synonyms = own === undefined
+      ? defaults
+      : [{ name, value: canonicalValue(setting, own), source: configSource.topic }, ...defaults]
+    return entryOf(
+      setting,
+      synonyms,
+      synonyms[0]?.value ?? (typeof fallback === 'string' ? fallback : null),
+      false,
+      detail
+    )
+  }
+  const shared = topicSettings.map(setting => describe(setting, undefined))
+  return own =>
+    topicSettings.map((setting, i) =>
+      own[setting.name] === undefined ? shared[i]! : describe(setting, own[setting.name])
+    )
+}
+
+function entryOf (
+  { name, type, doc }: Pick<DescribedSetting, 'name' | 'type' | 'doc'>,
+  synonyms: readonly Synonym[],
+  value: string | null,
+  readOnly: boolean,
+  detail: Detail
+): Entry {
+  return {
+    name,
+    value,
+    readOnly,
+    configSource: synonyms[0]?.source ?? configSource.fallback,
+    isSensitive: false,
+    synonyms: detail.synonyms === true ? synonyms : [],
+    configType: typeCodes[type],
+    documentation: detail.documentation === true ? doc : null
+  }
+}
+
+/** Returns the value in use, followed by the default that it overrides. */
+function synonymsOf (setting: DescribedSetting | undefined): readonly Synonym[] {
+  if (setting === undefined) return []
+  const { name, value, fallback } = setting
+  const given = value === null || value === fallback ? [] : [{ name, value, source: configSource.brokerFile }]
+  return fallback === null ? given : [...given, { name, value: fallback, source: configSource.fallback }]
+}
+
+export function handleListConfigResources (
+  exchange: Exchange,
+  { resourceTypes }: RequestOf<typeof listConfigResources>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof listConfigResources>
+  const known: readonly number[] = Object.values(configResource)
+  const isRequested = (type: number): boolean => resourceTypes.length === 0 || resourceTypes.includes(type)
+  if (!resourceTypes.every(type => known.includes(type))) {
+    exchange.respond({ errorCode: ErrorCode.UNSUPPORTED_VERSION, configResources: [] } satisfies Response)
+    return true
+  }
+  const brokers = [configResource.broker, configResource.brokerLogger].filter(isRequested).flatMap(resourceType =>
+    liveBrokers(context, exchange.session.listener).map(({ nodeId }) => ({
+      resourceName: String(nodeId),
+      resourceType
+    }))
+  )
+  const topics = isRequested(configResource.topic)
+    ? [...context.metadata.topics()].map(({ name }) => ({ resourceName: name, resourceType: configResource.topic }))
+    : []
+  exchange.respond({ errorCode: ErrorCode.NONE, configResources: [...brokers, ...topics] } satisfies Response)
+  return true
+}

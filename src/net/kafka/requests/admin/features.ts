@@ -1,0 +1,86 @@
+/**
+ * The cluster has one feature level, which says which inter-broker messages and disk formats all its brokers support.
+ * Kafka's `transaction.version` is derived from that level, because clients look for it.
+ */
+import type { FeatureReply } from '../../../../actors/controller/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { transactionsTopic } from '../../../../domain/internal-topics.ts'
+import { featureRange, levelFeature } from '../../../../base/versions.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { apiVersions } from '../../../../protocol/apis/api-versions.ts'
+import type { updateFeatures } from '../../../../protocol/apis/update-features.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { askController, controllerDeadlineMs } from '../ask-controller.ts'
+
+type Features = Pick<
+  ResponseOf<typeof apiVersions>,
+  'supportedFeatures' | 'finalizedFeaturesEpoch' | 'finalizedFeatures'
+>
+
+/** At version 2, a producer's epoch rises with each transaction, and a write adds its partition to the transaction. */
+const transactionFeature = 'transaction.version'
+const transactionVersion = 2
+
+/** Returns the feature fields of ApiVersions. The level only rises, so it also serves as the features epoch. */
+export function describeFeatures ({ options, metadata }: RequestContext): Features {
+  const { featureLevel } = metadata.cluster
+  const { min, max } = options.features ?? featureRange
+  const supportedFeatures = [{ name: levelFeature, minVersion: min, maxVersion: max }]
+  const finalizedFeatures = [{ name: levelFeature, maxVersionLevel: featureLevel, minVersionLevel: featureLevel }]
+  if (max >= transactionsTopic.level) {
+    supportedFeatures.push({ name: transactionFeature, minVersion: transactionVersion, maxVersion: transactionVersion })
+  }
+  if (featureLevel >= transactionsTopic.level) {
+    finalizedFeatures.push({
+      name: transactionFeature,
+      maxVersionLevel: transactionVersion,
+      minVersionLevel: transactionVersion
+    })
+  }
+  return featureLevel < 1
+    ? { supportedFeatures }
+    : { supportedFeatures, finalizedFeaturesEpoch: featureLevel, finalizedFeatures }
+}
+
+/** Raises the feature level, which cannot be undone. The request succeeds or fails as a whole. */
+export function handleUpdateFeatures (
+  exchange: Exchange,
+  request: RequestOf<typeof updateFeatures>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof updateFeatures>
+  const { features, validateOnly } = request
+  const respond = (errorCode: number, errorMessage: string | null): Response => ({
+    errorCode,
+    errorMessage,
+    results: errorCode === ErrorCode.NONE ? features.map(({ name }) => ({ name, errorCode, errorMessage })) : []
+  })
+  const problem = features.map(featureProblem).find(found => found !== undefined) ??
+    (features.length > 1 ? `${levelFeature} is named ${features.length} times` : undefined)
+  if (problem !== undefined) {
+    exchange.respond(respond(ErrorCode.INVALID_UPDATE_VERSION, problem))
+    return true
+  }
+  if (features.length === 0) {
+    exchange.respond(respond(ErrorCode.NONE, null))
+    return true
+  }
+  askController(
+    exchange,
+    context,
+    { kind: 'finalize-feature', level: features[0]!.maxVersionLevel, validateOnly },
+    controllerDeadlineMs(request.timeoutMs),
+    respond,
+    ({ errorCode, errorMessage }: FeatureReply) => respond(errorCode, errorMessage)
+  )
+  return true
+}
+
+function featureProblem (
+  { name, maxVersionLevel }: RequestOf<typeof updateFeatures>['features'][number]
+): string | undefined {
+  if (name === transactionFeature) return `${name} follows from ${levelFeature}`
+  if (name !== levelFeature) return `there is no feature ${name}, only ${levelFeature}`
+  return maxVersionLevel < 1 ? `${levelFeature} cannot be disabled` : undefined
+}

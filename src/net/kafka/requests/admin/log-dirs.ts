@@ -1,0 +1,81 @@
+/**
+ * DescribeLogDirs: the replicas on this broker and their sizes. Tools show them, and read them before reassignments.
+ * AlterReplicaLogDirs: a plan that a tool has printed names these folders, and executing it asks for them.
+ */
+import { resolve } from 'node:path'
+import { noActor } from '../../../../actors/controller/messages.ts'
+import type { LogDescribed } from '../../../../actors/partition/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { alterReplicaLogDirs } from '../../../../protocol/apis/alter-replica-log-dirs.ts'
+import type { describeLogDirs } from '../../../../protocol/apis/describe-log-dirs.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { askPartitions } from '../ask-partitions.ts'
+
+const folderOf = ({ options }: RequestContext): string => options.brokerSettings.get('log.dirs')?.value ?? ''
+
+const isHere = ({ metadata }: RequestContext, name: string, index: number): boolean =>
+  (metadata.byName(name)?.partitions[index]?.actor ?? noActor) !== noActor
+
+export function handleDescribeLogDirs (
+  exchange: Exchange,
+  request: RequestOf<typeof describeLogDirs>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof describeLogDirs>
+  // Tools see each thread's own port as a broker and add up all results, so only the broker's shared port reports logs.
+  if (exchange.session.thread !== undefined) {
+    exchange.respond({ results: [] } satisfies Response)
+    return true
+  }
+  const requested = request.topics ??
+    Array.from(context.metadata.topics(), ({ name, partitions }) => ({ name, partitions: [...partitions.keys()] }))
+  askPartitions(exchange, context, {
+    topics: requested.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.filter(index => isHere(context, name, index)).map(index => ({ index }))
+    })),
+    request: () => ({ kind: 'describe-log' }),
+    emptyResult: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, partitionSize: 0, offsetLag: 0 }),
+    onReply: (reply, result, done) => {
+      const { errorCode, bytes, lag } = reply as LogDescribed
+      Object.assign(result, { errorCode, partitionSize: bytes, offsetLag: lag })
+      done()
+    },
+    // A replica that fails is omitted, because the response has no per-partition error field.
+    respond: (topics): Response => ({
+      results: [{
+        errorCode: ErrorCode.NONE,
+        logDir: folderOf(context),
+        topics: topics.map(({ name, partitions }) => ({
+          name,
+          partitions: partitions.filter(({ errorCode }) => errorCode === ErrorCode.NONE)
+        }))
+          .filter(({ partitions }) => partitions.length > 0)
+      }]
+    })
+  })
+  return true
+}
+
+export function handleAlterReplicaLogDirs (
+  exchange: Exchange,
+  { dirs }: RequestOf<typeof alterReplicaLogDirs>,
+  context: RequestContext
+): boolean {
+  const topics = dirs.flatMap(({ path, topics }) => {
+    const isOwn = resolve(path) === resolve(folderOf(context))
+    const errorOf = (name: string, index: number): number => {
+      if (!isOwn) return ErrorCode.LOG_DIR_NOT_FOUND
+      // Tools repeat the request on this error, until the reassignment has reached this broker.
+      return isHere(context, name, index) ? ErrorCode.NONE : ErrorCode.REPLICA_NOT_AVAILABLE
+    }
+    return topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(index => ({ index, errorCode: errorOf(name, index) }))
+    }))
+  })
+  exchange.respond({ topics } satisfies ResponseOf<typeof alterReplicaLogDirs>)
+  return true
+}

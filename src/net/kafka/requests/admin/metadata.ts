@@ -1,0 +1,216 @@
+/** Metadata and DescribeTopicPartitions, served from this thread's copy of the metadata. */
+import type { PartitionImage, TopicImage, TopicsCreated } from '../../../../actors/controller/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { internalTopic, isInternal } from '../../../../domain/internal-topics.ts'
+import { topicNameProblem } from '../../../../config/topic-config.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { describeTopicPartitions } from '../../../../protocol/apis/describe-topic-partitions.ts'
+import type { metadata } from '../../../../protocol/apis/metadata.ts'
+import { zeroUuid } from '../../../../protocol/schema.ts'
+import { onListener } from '../../listener-addresses.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { ThreadAddresses } from '../../thread-addresses.ts'
+import { askController } from '../ask-controller.ts'
+import { clusterOperations, operationsNotRequested, topicOperations } from '../authorized-operations.ts'
+import { controllerOf, liveBrokers } from './cluster.ts'
+import { distinctBy } from '../distinct.ts'
+import { chargeMutations } from './mutation-quota.ts'
+import { topicDefaults } from './topic-defaults.ts'
+
+type MetadataRequest = RequestOf<typeof metadata>
+type MetadataResponse = ResponseOf<typeof metadata>
+type NamedTopic = NonNullable<MetadataRequest['topics']>[number]
+type MetadataTopic = MetadataResponse['topics'][number]
+type PagedRequest = RequestOf<typeof describeTopicPartitions>
+type PagedResponse = ResponseOf<typeof describeTopicPartitions>
+
+/** If a response has more partitions than this, the client's next request waits until the response is sent. */
+const largePartitions = 1000
+/** How long a request that auto-creates a topic waits for the partitions to have leaders. */
+const autoCreateMs = 5000
+/** Clients that use an earlier version of Metadata do not know LISTENER_NOT_FOUND, and would not retry. */
+const listenerErrorVersion = 6
+
+export function handleMetadata (exchange: Exchange, requested: MetadataRequest, context: RequestContext): boolean {
+  // Version 0 has no null, so an empty list means all topics.
+  const request = exchange.version === 0 && requested.topics?.length === 0 ? { ...requested, topics: null } : requested
+  const missing = namesToCreate(request, context)
+  if (missing.length === 0) {
+    const response = describe(exchange, request, context)
+    if (response.topics.reduce((sum, topic) => sum + topic.partitions.length, 0) > largePartitions) {
+      exchange.session.holdForLargeResponse()
+    }
+    exchange.respond(response)
+    return true
+  }
+  askController(
+    exchange,
+    context,
+    {
+      kind: 'create-topics',
+      topics: missing.map(name => ({ name, partitions: -1, replicas: -1, config: topicDefaults(context) })),
+      validateOnly: false,
+      timeoutMs: autoCreateMs
+    },
+    autoCreateMs * 2,
+    () => describe(exchange, request, context),
+    (reply: TopicsCreated) => {
+      chargeMutations(exchange, reply.results, ({ partitions }) => partitions)
+      // The controller may have rejected some of the topics. The others are in the metadata by now.
+      const rejected = new Map(
+        reply.results.filter(result =>
+          result.errorCode !== ErrorCode.NONE && result.errorCode !== ErrorCode.TOPIC_ALREADY_EXISTS
+        )
+          .map(result => [result.name, result.errorCode])
+      )
+      const response = describe(exchange, request, context)
+      return {
+        ...response,
+        topics: response.topics.map(topic =>
+          rejected.has(topic.name ?? '') ? { ...topic, errorCode: rejected.get(topic.name!)! } : topic
+        )
+      }
+    }
+  )
+  return true
+}
+
+export function namesToCreate ({ topics, allowAutoTopicCreation }: MetadataRequest, context: RequestContext): string[] {
+  if (topics === null || !allowAutoTopicCreation || !context.options.autoCreateTopics || !context.metadata.ready) {
+    return []
+  }
+  const mayBeMade = (name: string | null): name is string =>
+    name !== null && context.metadata.byName(name) === undefined && topicNameProblem(name) === undefined &&
+    internalTopic(name) === undefined
+  return [...new Set(topics.map(({ name }) => name).filter(mayBeMade))]
+}
+
+/** Java's admin client sends an empty name with an id. */
+const byIdIfUnnamed = (topic: NamedTopic): NamedTopic =>
+  topic.name === '' && topic.topicId !== zeroUuid ? { ...topic, name: null } : topic
+
+function describe (exchange: Exchange, request: MetadataRequest, context: RequestContext): MetadataResponse {
+  const { topics } = request
+  const { threads } = context.options
+  const { listener } = exchange.session
+  const topicAuthorizedOperations = request.includeTopicAuthorizedOperations ? topicOperations : operationsNotRequested
+  const described = topics === null
+    ? [...context.metadata.topics()].map(topic => ({
+      ...describeTopic(exchange, topic, context, threads),
+      topicAuthorizedOperations
+    }))
+    : distinctBy(topics.map(byIdIfUnnamed), ({ name, topicId }) => name === null ? `id ${topicId}` : `name ${name}`)
+      .map(
+        ({ name, topicId }) => {
+          const image = name === null ? context.metadata.byId(topicId) : context.metadata.byName(name)
+          if (image !== undefined) {
+            return { ...describeTopic(exchange, image, context, threads), topicAuthorizedOperations }
+          }
+          const errorCode = name === null
+            ? ErrorCode.UNKNOWN_TOPIC_ID
+            : topicNameProblem(name) !== undefined
+            ? ErrorCode.INVALID_TOPIC_EXCEPTION
+            : context.metadata.ready
+            ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+            : ErrorCode.LEADER_NOT_AVAILABLE
+          return { errorCode, name, topicId, partitions: [] }
+        }
+      )
+  return {
+    brokers: [...liveBrokers(context, listener), ...threads?.nodes(context.metadata, listener) ?? []],
+    clusterId: context.options.broker.clusterId,
+    controllerId: controllerOf(context, listener),
+    topics: described,
+    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations ? clusterOperations : operationsNotRequested
+  }
+}
+
+/** @param threads  if given, leaders are reported as individual threads instead of brokers */
+function describeTopic (
+  exchange: Exchange,
+  topic: TopicImage,
+  context: RequestContext,
+  threads?: ThreadAddresses
+): MetadataTopic {
+  const { name, id } = topic
+  const internal = isInternal(topic)
+  const partitions = topic.partitions.map((partition, index) =>
+    describePartition(exchange, partition, index, context, internal ? undefined : threads)
+  )
+  return { errorCode: ErrorCode.NONE, name, topicId: id, isInternal: internal, partitions }
+}
+
+function describePartition (
+  { api, version, session: { listener } }: Exchange,
+  partition: PartitionImage,
+  index: number,
+  { metadata }: RequestContext,
+  threads: ThreadAddresses | undefined
+): MetadataTopic['partitions'][number] {
+  const { term, leader, replicas, isr, adding, removing, offline } = partition
+  // A leader on a fenced broker is unreachable, so clients are told to wait for the next leader.
+  const broker = metadata.broker(leader)
+  const isLed = onListener(broker, listener)?.fenced === false
+  const namesListener = broker?.fenced === false && (api.name !== 'metadata' || version >= listenerErrorVersion)
+  return {
+    errorCode: isLed ? ErrorCode.NONE : namesListener ? ErrorCode.LISTENER_NOT_FOUND : ErrorCode.LEADER_NOT_AVAILABLE,
+    index,
+    leaderId: isLed ? threads?.leaderOf(partition, metadata, listener) ?? leader : -1,
+    leaderEpoch: term === 0 ? -1 : term,
+    // During a reassignment, both the old and the new replicas are listed.
+    replicaNodes: adding.length + removing.length === 0
+      ? replicas
+      : [...new Set([...replicas, ...adding, ...removing])],
+    isrNodes: isr,
+    offlineReplicas: offline
+  }
+}
+
+export function handleDescribeTopicPartitions (
+  exchange: Exchange,
+  request: PagedRequest,
+  context: RequestContext
+): boolean {
+  const { topics, cursor, responsePartitionLimit } = request
+  const names = (topics.length > 0
+    ? [...new Set(topics.map(topic => topic.name))]
+    : [...context.metadata.topics()].map(topic => topic.name)).toSorted()
+  const described: Array<PagedResponse['topics'][number]> = []
+  let nextCursor: PagedResponse['nextCursor'] = null
+  let remaining = Math.min(Math.max(1, responsePartitionLimit), 2000)
+  for (const name of names) {
+    if (cursor !== null && name < cursor.topicName) continue
+    if (remaining === 0) {
+      nextCursor = { topicName: name, partitionIndex: 0 }
+      break
+    }
+    const image = context.metadata.byName(name)
+    if (image === undefined) {
+      described.push({
+        errorCode: ErrorCode.UNKNOWN_TOPIC_OR_PARTITION,
+        name,
+        topicId: zeroUuid,
+        partitions: [],
+        topicAuthorizedOperations: topicOperations
+      })
+      continue
+    }
+    const start = cursor !== null && name === cursor.topicName ? Math.max(0, cursor.partitionIndex) : 0
+    const topic = describeTopic(exchange, image, context)
+    const page = topic.partitions.slice(start, start + remaining)
+    described.push({
+      ...topic,
+      topicId: image.id,
+      partitions: page.map(partition => ({ ...partition, eligibleLeaderReplicas: [], lastKnownElr: [] })),
+      topicAuthorizedOperations: topicOperations
+    })
+    remaining -= page.length
+    if (start + page.length < topic.partitions.length) {
+      nextCursor = { topicName: name, partitionIndex: start + page.length }
+      break
+    }
+  }
+  exchange.respond({ topics: described, nextCursor } satisfies PagedResponse)
+  return true
+}

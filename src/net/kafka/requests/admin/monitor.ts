@@ -1,0 +1,92 @@
+/** The APIs for history, alerts, silences and webhooks. */
+import type { SilenceAltered } from '../../../../actors/controller/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { historyRanges, isSeriesName } from '../../../../base/metrics/series.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { alterSilence } from '../../../../protocol/apis/alter-silence.ts'
+import type { describeHistory } from '../../../../protocol/apis/describe-history.ts'
+import type { testWebhooks } from '../../../../protocol/apis/test-webhooks.ts'
+import { monitorHost, type MonitorQuery, type MonitorResponded } from '../../../gateway/monitor-queries.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { Exchange } from '../../session.ts'
+import { askController } from '../ask-controller.ts'
+import { askOne } from '../ask-one.ts'
+
+const deadlineMs = 15_000
+
+export function handleDescribeHistory (
+  exchange: Exchange,
+  request: RequestOf<typeof describeHistory>,
+  context: RequestContext
+): boolean {
+  const range = historyRanges.find(name => name === request.range)
+  if (range === undefined) {
+    const errorMessage = `the range must be one of ${historyRanges.join(', ')}`
+    exchange.respond({ errorCode: ErrorCode.INVALID_REQUEST, errorMessage })
+    return true
+  }
+  const names = [...new Set(request.names.filter(isSeriesName))]
+  type Body = Pick<Required<ResponseOf<typeof describeHistory>>, 'series'>
+  return ask<Body>(exchange, context, { what: 'history', range, names, key: request.key }, body => ({
+    ...body,
+    // The bytes of a reply are borrowed, and the response may have to wait for earlier ones.
+    series: body.series!.map(one => ({ ...one, values: new Uint8Array(one.values) }))
+  }))
+}
+
+export function handleDescribeAlerts (exchange: Exchange, _request: unknown, context: RequestContext): boolean {
+  return ask(exchange, context, { what: 'alerts' })
+}
+
+export function handleTestWebhooks (
+  exchange: Exchange,
+  { name }: RequestOf<typeof testWebhooks>,
+  context: RequestContext
+): boolean {
+  return ask(exchange, context, { what: 'test', name })
+}
+
+export function handleAlterSilence (
+  exchange: Exchange,
+  { id, rule, subject, comment, durationMs }: RequestOf<typeof alterSilence>,
+  context: RequestContext
+): boolean {
+  const startsAtMs = context.options.wallMs?.() ?? 0
+  const author = exchange.session.caller.principal
+  const silence = { id, rule, subject, comment, author, startsAtMs, endsAtMs: startsAtMs + durationMs }
+  askController<SilenceAltered, ResponseOf<typeof alterSilence>>(
+    exchange,
+    context,
+    { kind: 'alter-silence', silence },
+    deadlineMs,
+    (errorCode, errorMessage) => ({ errorCode, errorMessage }),
+    ({ errorCode, errorMessage }) => ({
+      errorCode,
+      errorMessage,
+      silences: errorCode === ErrorCode.NONE && durationMs > 0 ? [silence] : []
+    })
+  )
+  return true
+}
+
+function ask<Body extends object> (
+  exchange: Exchange,
+  context: RequestContext,
+  query: MonitorQuery,
+  fieldsOf: (body: Body) => object = body => body
+): true {
+  exchange.session.holdForLargeResponse()
+  askOne<MonitorResponded<Body>, object>(
+    exchange,
+    context,
+    monitorHost,
+    { kind: 'query-monitor', query },
+    deadlineMs,
+    () => ({ errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: 'thread 0 of the broker did not respond; retry' }),
+    ({ body }) =>
+      body === null
+        ? { errorCode: ErrorCode.POLICY_VIOLATION, errorMessage: 'history and alerts are off: monitor.interval is 0' }
+        : { errorCode: ErrorCode.NONE, ...fieldsOf(body) }
+  )
+  return true
+}

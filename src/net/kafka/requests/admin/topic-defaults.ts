@@ -1,0 +1,22 @@
+/** The default settings of topics that clients create. The controller creates internal topics without them. */
+import { hasCleanupPolicy } from '../../../../config/topic-config.ts'
+import { dedupLevel } from '../../../../base/versions.ts'
+import type { RequestContext } from '../../request-context.ts'
+
+type Settings = Readonly<Record<string, string>>
+
+const none: Settings = {}
+
+/**
+ * Returns the default settings for new topics. There are none below the feature level of deduplication, because the
+ * active controller may then run a version that rejects them.
+ */
+export function topicDefaults ({ options, metadata }: RequestContext): Settings {
+  return metadata.cluster.featureLevel < dedupLevel ? none : options.topicDefaults ?? none
+}
+
+/** Adds the defaults to a new topic's own settings. A compacted topic is never deduplicated by default. */
+export function withDefaults (own: Settings, defaults: Settings): Settings {
+  const { 'ringmq.dedup': _dedup, ...others } = defaults
+  return { ...hasCleanupPolicy(own, 'compact') ? others : defaults, ...own }
+}

@@ -1,0 +1,253 @@
+/** CreateTopics, CreatePartitions and DeleteTopics, which are forwarded to the controller. */
+import type {
+  NamedResult,
+  PartitionsCreated,
+  TopicRequest,
+  TopicResult,
+  TopicsCreated,
+  TopicsDeleted
+} from '../../../../actors/controller/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { NodeId, TopicId } from '../../../../base/ids.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { createPartitions } from '../../../../protocol/apis/create-partitions.ts'
+import type { createTopics } from '../../../../protocol/apis/create-topics.ts'
+import type { deleteTopics } from '../../../../protocol/apis/delete-topics.ts'
+import { zeroUuid } from '../../../../protocol/schema.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { askController, clientTimeoutMs, controllerDeadlineMs } from '../ask-controller.ts'
+import { topicDescriber } from './configs.ts'
+import { repeated } from '../distinct.ts'
+import { chargeMutations, rejectOverQuota } from './mutation-quota.ts'
+import { topicDefaults, withDefaults } from './topic-defaults.ts'
+
+type WantedTopic = RequestOf<typeof createTopics>['topics'][number]
+
+export function handleCreateTopics (
+  exchange: Exchange,
+  request: RequestOf<typeof createTopics>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof createTopics>
+  const twice = repeated(request.topics.map(({ name }) => name))
+  const problems = request.topics.map(topic => twice.has(topic.name) ? undefined : problemOf(topic))
+  const defaults = topicDefaults(context)
+  const topics = request.topics.filter(({ name }, i) => !twice.has(name) && problems[i] === undefined).map(topic =>
+    topicRequest(topic, defaults)
+  )
+  const rejected = [
+    ...request.topics.flatMap(({ name }, i) =>
+      problems[i] === undefined ? [] : [{ name, ...problems[i], configs: [] }]
+    ),
+    ...[...twice].map(name => ({
+      name,
+      errorCode: ErrorCode.INVALID_REQUEST,
+      errorMessage: 'the topic is named twice in one request',
+      configs: []
+    }))
+  ]
+  const describe = topicDescriber(context.options.brokerSettings)
+  const succeeded = (results: readonly TopicResult[]): Response => ({
+    topics: [
+      ...rejected,
+      ...results.map(({ name, id, errorCode, errorMessage, partitions, replicas, config }) => ({
+        name,
+        topicId: id,
+        errorCode,
+        errorMessage,
+        numPartitions: partitions,
+        replicationFactor: replicas,
+        configs: errorCode === ErrorCode.NONE ? describe(config) : []
+      }))
+    ]
+  })
+  if (topics.length === 0) {
+    exchange.respond(succeeded([]))
+    return true
+  }
+  const timeoutMs = clientTimeoutMs(request.timeoutMs)
+  const failed = (errorCode: number, errorMessage: string): Response => ({
+    topics: [...rejected, ...topics.map(({ name }) => ({ name, errorCode, errorMessage, configs: [] }))]
+  })
+  if (rejectOverQuota(exchange, failed)) return true
+  askController(
+    exchange,
+    context,
+    { kind: 'create-topics', topics, validateOnly: request.validateOnly, timeoutMs },
+    controllerDeadlineMs(timeoutMs),
+    failed,
+    ({ results }: TopicsCreated) => {
+      if (!request.validateOnly) chargeMutations(exchange, results, ({ partitions }) => partitions)
+      return succeeded(results)
+    }
+  )
+  return true
+}
+
+function topicRequest (
+  { name, numPartitions, replicationFactor, assignments, configs }: WantedTopic,
+  defaults: TopicRequest['config']
+): TopicRequest {
+  const isManual = assignments.length > 0
+  const byIndex = assignments.toSorted((a, b) => a.partitionIndex - b.partitionIndex)
+  return {
+    name,
+    partitions: isManual ? assignments.length : numPartitions,
+    replicas: isManual ? assignments[0]!.brokerIds.length : replicationFactor,
+    // MessagePack, which carries the request to the controller's thread, cannot decode the key `__proto__`. The key is
+    // renamed, so that the controller rejects it like any other unknown setting.
+    config: withDefaults(
+      Object.fromEntries(configs.map(({ name, value }) => [name === '__proto__' ? '(__proto__)' : name, value!])),
+      defaults
+    ),
+    assignments: isManual ? byIndex.map(({ brokerIds }) => brokerIds as NodeId[]) : null
+  }
+}
+
+function problemOf (topic: WantedTopic): Omit<NamedResult, 'name'> | undefined {
+  const empty = topic.configs.find(({ value }) => value === null)
+  return empty === undefined
+    ? assignmentProblem(topic)
+    : { errorCode: ErrorCode.INVALID_CONFIG, errorMessage: `${empty.name} has no value` }
+}
+
+/** Checks a manual replica assignment, as far as that is possible without knowing the brokers. */
+function assignmentProblem (
+  { numPartitions, replicationFactor, assignments }: WantedTopic
+): Omit<NamedResult, 'name'> | undefined {
+  if (assignments.length === 0) return undefined
+  const count = assignments.length
+  if (numPartitions !== -1) {
+    return {
+      errorCode: ErrorCode.INVALID_REQUEST,
+      errorMessage:
+        `replicas are assigned to ${count} partitions: the number of partitions must be -1, not ${numPartitions}`
+    }
+  }
+  const replicas = assignments[0]!.brokerIds.length
+  if (replicationFactor !== -1) {
+    return {
+      errorCode: ErrorCode.INVALID_REQUEST,
+      errorMessage: `replicas are assigned: their number must be -1, not ${replicationFactor}`
+    }
+  }
+  const errorCode = ErrorCode.INVALID_REPLICA_ASSIGNMENT
+  if (
+    new Set(assignments.map(({ partitionIndex }) => partitionIndex)).size < count ||
+    assignments.some(({ partitionIndex }) => partitionIndex < 0 || partitionIndex >= count)
+  ) {
+    return { errorCode, errorMessage: `the ${count} assigned partitions are not those from 0 to ${count - 1}` }
+  }
+  const uneven = assignments.find(({ brokerIds }) => brokerIds.length !== replicas)
+  if (uneven !== undefined) {
+    return {
+      errorCode,
+      errorMessage:
+        `partition ${uneven.partitionIndex} is given ${uneven.brokerIds.length} replicas, others ${replicas}`
+    }
+  }
+  return undefined
+}
+
+export function handleCreatePartitions (
+  exchange: Exchange,
+  request: RequestOf<typeof createPartitions>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof createPartitions>
+  const twice = repeated(request.topics.map(({ name }) => name))
+  const rejected = [...twice].map(name => ({
+    name,
+    errorCode: ErrorCode.INVALID_REQUEST,
+    errorMessage: 'the topic is named twice in one request'
+  }))
+  const topics = request.topics.filter(({ name }) => !twice.has(name)).map(({ name, count, assignments }) => ({
+    name,
+    count,
+    assignments: assignments?.map(({ brokerIds }) => brokerIds as NodeId[]) ?? null
+  }))
+  if (topics.length === 0) {
+    exchange.respond({ results: rejected } satisfies Response)
+    return true
+  }
+  const added = new Map(
+    topics.map(({ name, count }) => [name, count - (context.metadata.byName(name)?.partitions.length ?? 0)])
+  )
+  const timeoutMs = clientTimeoutMs(request.timeoutMs)
+  const failed = (errorCode: number, errorMessage: string): Response => ({
+    results: [...rejected, ...topics.map(({ name }) => ({ name, errorCode, errorMessage }))]
+  })
+  if (rejectOverQuota(exchange, failed)) return true
+  askController(
+    exchange,
+    context,
+    { kind: 'create-partitions', topics, validateOnly: request.validateOnly, timeoutMs },
+    controllerDeadlineMs(timeoutMs),
+    failed,
+    ({ results }: PartitionsCreated): Response => {
+      if (!request.validateOnly) chargeMutations(exchange, results, ({ name }) => added.get(name)!)
+      return { results: [...rejected, ...results] }
+    }
+  )
+  return true
+}
+
+export function handleDeleteTopics (
+  exchange: Exchange,
+  request: RequestOf<typeof deleteTopics>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof deleteTopics>
+  const isNamedOnce = ({ name, topicId }: { readonly name: string | null, readonly topicId: string }): boolean =>
+    (name === null) !== (topicId === zeroUuid)
+  const errorMessage = 'a topic is named either by its name or by its id'
+  const rejected = request.topics.filter(topic => !isNamedOnce(topic)).map(({ name, topicId }) => ({
+    name,
+    topicId,
+    errorCode: ErrorCode.INVALID_REQUEST,
+    errorMessage
+  }))
+  const topics = [
+    ...request.topicNames.map(name => ({ name, id: null })),
+    ...request.topics.filter(isNamedOnce).map(({ name, topicId }) => ({
+      name,
+      id: name === null ? topicId as TopicId : null
+    }))
+  ]
+  if (topics.length === 0) {
+    exchange.respond({ topics: rejected } satisfies Response)
+    return true
+  }
+  const known = topics.flatMap(({ name, id }) => context.metadata.find(name ?? '', id ?? '') ?? [])
+  const sizes = new Map<TopicId | null, number>(known.map(({ id, partitions }) => [id, partitions.length]))
+  const failed = (errorCode: number, errorMessage: string): Response => ({
+    topics: [
+      ...rejected,
+      ...topics.map(({ name, id }) => ({ name, topicId: id ?? zeroUuid, errorCode, errorMessage }))
+    ]
+  })
+  if (rejectOverQuota(exchange, failed)) return true
+  askController(
+    exchange,
+    context,
+    { kind: 'delete-topics', topics },
+    controllerDeadlineMs(request.timeoutMs),
+    failed,
+    ({ results }: TopicsDeleted): Response => {
+      chargeMutations(exchange, results, ({ id }) => sizes.get(id) ?? 0)
+      return {
+        topics: [
+          ...rejected,
+          ...results.map(({ name, id, errorCode, errorMessage }) => ({
+            name,
+            topicId: id ?? zeroUuid,
+            errorCode,
+            errorMessage
+          }))
+        ]
+      }
+    }
+  )
+  return true
+}

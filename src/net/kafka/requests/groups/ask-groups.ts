@@ -1,0 +1,112 @@
+/** Routes requests to the group coordinators on this broker. A group on another broker gets NOT_COORDINATOR. */
+import { type MetadataRead, noActor } from '../../../../actors/controller/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { ActorRequest } from '../../../gateway/actor-request.ts'
+import { askOne } from '../ask-one.ts'
+import { type Addressed, askSeveral } from '../ask-several.ts'
+import { undeliverableCode } from '../undeliverable.ts'
+
+/** A coordinator that has not replied to an ordinary request within this time is considered gone. */
+export const groupDeadlineMs = 30_000
+
+/** Maps an error to one that makes a group client look up the coordinator again. */
+function coordinatorError (errorCode: number): number {
+  return errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER
+    ? ErrorCode.NOT_COORDINATOR
+    : ErrorCode.COORDINATOR_NOT_AVAILABLE
+}
+
+/**
+ * Builds a request that refreshes this thread's metadata. The controller replies once the thread knows all current
+ * topics, or with an error if it cannot confirm that. After an error, the handler uses the possibly stale metadata.
+ */
+const metadataRead = ({ gateway }: RequestContext): Addressed => ({
+  target: gateway.controller,
+  body: { kind: 'read-metadata', timeoutMs: 0 }
+})
+
+/**
+ * As {@link askOne}, with the group's local coordinator as the target.
+ * @param readsMetadata  whether the response depends on which topics exist; see {@link metadataRead}
+ */
+export function askGroup<R extends Reply, Response> (
+  exchange: Exchange,
+  context: RequestContext,
+  body: ActorRequest & { readonly groupId: string },
+  deadlineMs: number,
+  failed: (errorCode: number) => Response,
+  succeeded: (reply: R) => Response,
+  readsMetadata = false
+): void {
+  const target = context.gateway.coordinators.actorOf(body.groupId)
+  if (target === noActor) return exchange.respond(failed(ErrorCode.NOT_COORDINATOR))
+  if (!readsMetadata) {
+    return askOne(
+      exchange,
+      context,
+      target,
+      body,
+      deadlineMs,
+      errorCode => failed(coordinatorError(errorCode)),
+      succeeded
+    )
+  }
+  askSeveral(exchange, context, [{ target, body }, metadataRead(context)], deadlineMs, ([reply]) => {
+    context.metadata.currentAtMs = exchange.startedAt
+    return reply!.kind === 'undeliverable'
+      ? failed(coordinatorError(undeliverableCode(reply as Undeliverable)))
+      : succeeded(reply as R)
+  })
+}
+
+export interface GroupRequests<
+  Requested extends { readonly groupId: string },
+  Row extends { readonly groupId: string }
+> {
+  /** The requested groups, without duplicates. */
+  readonly groups: readonly Requested[]
+  /** Builds the request to one coordinator for its groups. */
+  request(groups: readonly Requested[]): ActorRequest
+  rows(reply: Reply): readonly Row[]
+  /** Builds the row of a group for which no local coordinator returned a result. */
+  rejected(group: Requested, errorCode: number): Row
+  /** Whether this thread's metadata is refreshed before the response is built; see {@link metadataRead}. */
+  readonly readsMetadata?: boolean
+  /**
+   * Builds the response, with a row for each group in request order.
+   *
+   * @param isCurrent  whether the metadata was read and is at least as recent as the request
+   */
+  respond(rows: readonly Row[], isCurrent: boolean): unknown
+}
+
+/** Queries several groups, with one request to each coordinator. */
+export function askGroups<Requested extends { readonly groupId: string }, Row extends { readonly groupId: string }> (
+  exchange: Exchange,
+  context: RequestContext,
+  { groups, request, rows, rejected, readsMetadata = false, respond }: GroupRequests<Requested, Row>
+): void {
+  const requested = [...Map.groupBy(groups, ({ groupId }) => context.gateway.coordinators.actorOf(groupId))].filter((
+    [target]
+  ) => target !== noActor)
+  const requests: Addressed[] = requested.map(([target, groups]) => ({ target, body: request(groups) }))
+  if (readsMetadata && requested.length > 0) requests.push(metadataRead(context))
+  askSeveral(exchange, context, requests, groupDeadlineMs, replies => {
+    const rowsById = new Map<string, Row>()
+    for (const [part, reply] of replies.slice(0, requested.length).entries()) {
+      const returned = reply.kind === 'undeliverable'
+        ? requested[part]![1].map(group => rejected(group, coordinatorError(undeliverableCode(reply as Undeliverable))))
+        : rows(reply)
+      for (const row of returned) rowsById.set(row.groupId, row)
+    }
+    const read = replies[requested.length]
+    const isCurrent = read?.kind === 'metadata-read' && (read as MetadataRead).errorCode === ErrorCode.NONE
+    return respond(
+      groups.map(group => rowsById.get(group.groupId) ?? rejected(group, ErrorCode.NOT_COORDINATOR)),
+      isCurrent
+    )
+  })
+}

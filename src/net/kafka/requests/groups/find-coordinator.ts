@@ -1,0 +1,94 @@
+/** FindCoordinator, for groups and transactional ids. The first request creates the coordinators' internal topic. */
+import type { TopicsCreated } from '../../../../actors/controller/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { groupsTopic, type InternalTopic, transactionsTopic } from '../../../../domain/internal-topics.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { findCoordinator } from '../../../../protocol/apis/find-coordinator.ts'
+import type { Gateway } from '../../../gateway/gateway.ts'
+import { onListener } from '../../listener-addresses.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { askController, controllerDeadlineMs } from '../ask-controller.ts'
+
+type Request = RequestOf<typeof findCoordinator>
+type Response = ResponseOf<typeof findCoordinator>
+interface Found {
+  readonly errorCode: number
+  readonly errorMessage: string | null
+  readonly nodeId: number
+  readonly host: string
+  readonly port: number
+}
+
+const keyTypeGroup = 0
+const keyTypeTransaction = 1
+/** How long a request waits for the new topic's partitions to have leaders. After that the client retries. */
+const makeTopicMs = 5000
+
+const notFound = (errorCode: number, errorMessage: string): Found => ({
+  errorCode,
+  errorMessage,
+  nodeId: -1,
+  host: '',
+  port: -1
+})
+
+export function handleFindCoordinator (exchange: Exchange, request: Request, context: RequestContext): boolean {
+  const missing = missingTopic(request.keyType, context.gateway)
+  const respond = (problem: string): Response => {
+    const find = (key: string): Found => findOne(request.keyType, key, exchange, context.gateway, problem)
+    return { ...find(request.key), coordinators: request.coordinatorKeys.map(key => ({ key, ...find(key) })) }
+  }
+  if (missing === undefined) {
+    exchange.respond(respond('the coordinator partition has no leader'))
+    return true
+  }
+  const { name } = missing
+  askController(
+    exchange,
+    context,
+    { kind: 'create-internal-topic', name, timeoutMs: makeTopicMs },
+    controllerDeadlineMs(makeTopicMs),
+    (_errorCode, errorMessage) => respond(errorMessage),
+    ({ results }: TopicsCreated) => respond(results[0]?.errorMessage ?? `topic ${name} is being created`)
+  )
+  return true
+}
+
+/** Returns the internal topic for this type of coordinator, if it still has to be created. */
+function missingTopic (keyType: number, { coordinators, transactions }: Gateway): InternalTopic | undefined {
+  if (keyType === keyTypeGroup) return coordinators.isTopicMissing ? groupsTopic : undefined
+  return keyType === keyTypeTransaction && transactions.isMissing ? transactionsTopic : undefined
+}
+
+/** @param problem  the error message in case there is no coordinator */
+function findOne (
+  keyType: number,
+  key: string,
+  { version, session: { listener } }: Exchange,
+  { coordinators, transactions }: Gateway,
+  problem: string
+): Found {
+  if (keyType === keyTypeTransaction && !transactions.isKnown) {
+    // Clients that use version 4 show the message. librdkafka uses an older version, and retries for ever unless it
+    // gets an authorization error.
+    return notFound(
+      version >= 4 ? ErrorCode.INVALID_REQUEST : ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+      'this broker has no transactions'
+    )
+  }
+  if (keyType !== keyTypeGroup && keyType !== keyTypeTransaction) {
+    return notFound(ErrorCode.INVALID_REQUEST, `there are no coordinators of type ${keyType}`)
+  }
+  const broker = (keyType === keyTypeGroup ? coordinators : transactions).brokerOf(key)
+  if (broker === undefined) return notFound(ErrorCode.COORDINATOR_NOT_AVAILABLE, problem)
+  const reachable = onListener(broker, listener)
+  if (reachable === undefined) {
+    return notFound(
+      ErrorCode.COORDINATOR_NOT_AVAILABLE,
+      `the coordinator is broker ${broker.nodeId}, which has no listener ${listener.name}`
+    )
+  }
+  const { nodeId, host, port } = reachable
+  return { errorCode: ErrorCode.NONE, errorMessage: null, nodeId, host, port }
+}

@@ -1,0 +1,486 @@
+/** Translates the group APIs to the coordinator's messages and back. */
+import type { TopicImage } from '../../../../actors/controller/messages.ts'
+import type {
+  DescribedGroup,
+  FetchedGroup,
+  GroupsDeleted,
+  GroupsDescribed,
+  GroupsListed,
+  HeartbeatTaken,
+  Joined,
+  Left,
+  OffsetsCommitted,
+  OffsetsDeleted,
+  OffsetsFetched,
+  Synced
+} from '../../../../actors/groups/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { TopicId } from '../../../../base/ids.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { deleteGroups } from '../../../../protocol/apis/delete-groups.ts'
+import type { describeGroups } from '../../../../protocol/apis/describe-groups.ts'
+import type { heartbeat } from '../../../../protocol/apis/heartbeat.ts'
+import type { joinGroup } from '../../../../protocol/apis/join-group.ts'
+import type { leaveGroup } from '../../../../protocol/apis/leave-group.ts'
+import type { listGroups } from '../../../../protocol/apis/list-groups.ts'
+import type { offsetCommit } from '../../../../protocol/apis/offset-commit.ts'
+import type { offsetDelete } from '../../../../protocol/apis/offset-delete.ts'
+import type { offsetFetch } from '../../../../protocol/apis/offset-fetch.ts'
+import type { syncGroup } from '../../../../protocol/apis/sync-group.ts'
+import { zeroUuid } from '../../../../protocol/schema.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { askGroup, askGroups, groupDeadlineMs } from './ask-groups.ts'
+import { askSeveral } from '../ask-several.ts'
+import { groupOperations, operationsNotRequested } from '../authorized-operations.ts'
+import { mergedBy } from '../distinct.ts'
+import { currentMs, offsetsToCommit } from './offsets-to-commit.ts'
+
+/**
+ * The error that makes a client retry. It is the only error that causes a new coordinator lookup and that Java
+ * consumers do not treat as fatal in OffsetFetch.
+ */
+const tryAgain = ErrorCode.NOT_COORDINATOR
+
+/** A join or sync waits for the other members, up to the longest of their rebalance timeouts. */
+const joinDeadlineMsMax = 31 * 60_000
+
+export function handleJoinGroup (
+  exchange: Exchange,
+  request: RequestOf<typeof joinGroup>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof joinGroup>
+  const { groupId, memberId, groupInstanceId, sessionTimeoutMs, protocolType, protocols } = request
+  const rebalanceTimeoutMs = request.rebalanceTimeoutMs === -1 ? sessionTimeoutMs : request.rebalanceTimeoutMs
+  const { version, session } = exchange
+  askGroup(
+    exchange,
+    context,
+    {
+      kind: 'join-group',
+      groupId,
+      memberId,
+      instanceId: groupInstanceId,
+      clientId: session.clientId ?? '',
+      clientHost: `/${session.connection.remote.replace(/:\d+$/, '')}`,
+      sessionTimeoutMs,
+      rebalanceTimeoutMs,
+      protocolType,
+      protocols,
+      memberIdRequired: version >= 4,
+      canSkipAssignment: version >= 9
+    },
+    joinDeadlineMsMax,
+    (errorCode): Response => ({ errorCode, protocolName: version >= 7 ? null : '', leader: '', memberId, members: [] }),
+    (joined: Joined): Response => ({
+      errorCode: joined.errorCode,
+      generationId: joined.generation,
+      protocolType: joined.protocolType,
+      protocolName: joined.protocolName ?? (version >= 7 ? null : ''),
+      leader: joined.leader,
+      skipAssignment: joined.skipAssignment,
+      memberId: joined.memberId,
+      members: joined.members.map(({ memberId, instanceId, metadata }) => ({
+        memberId,
+        groupInstanceId: instanceId,
+        metadata
+      }))
+    })
+  )
+  return true
+}
+
+export function handleSyncGroup (
+  exchange: Exchange,
+  request: RequestOf<typeof syncGroup>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof syncGroup>
+  const { groupId, generationId, memberId, groupInstanceId, protocolType, protocolName, assignments } = request
+  askGroup(
+    exchange,
+    context,
+    {
+      kind: 'sync-group',
+      groupId,
+      generation: generationId,
+      memberId,
+      instanceId: groupInstanceId,
+      protocolType,
+      protocolName,
+      assignments
+    },
+    joinDeadlineMsMax,
+    (errorCode): Response => ({ errorCode, assignment: new Uint8Array(0) }),
+    ({ errorCode, protocolType, protocolName, assignment }: Synced): Response => ({
+      errorCode,
+      protocolType,
+      protocolName,
+      assignment
+    })
+  )
+  return true
+}
+
+export function handleHeartbeat (
+  exchange: Exchange,
+  request: RequestOf<typeof heartbeat>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof heartbeat>
+  const { groupId, generationId, memberId, groupInstanceId } = request
+  askGroup(
+    exchange,
+    context,
+    { kind: 'heartbeat', groupId, generation: generationId, memberId, instanceId: groupInstanceId },
+    groupDeadlineMs,
+    (errorCode): Response => ({ errorCode }),
+    ({ errorCode }: HeartbeatTaken): Response => ({ errorCode })
+  )
+  return true
+}
+
+export function handleLeaveGroup (
+  exchange: Exchange,
+  request: RequestOf<typeof leaveGroup>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof leaveGroup>
+  const single = exchange.version <= 2
+  const members = single
+    ? [{ memberId: request.memberId, instanceId: null }]
+    : request.members.map(({ memberId, groupInstanceId }) => ({ memberId, instanceId: groupInstanceId }))
+  askGroup(
+    exchange,
+    context,
+    { kind: 'leave-group', groupId: request.groupId, members },
+    groupDeadlineMs,
+    (errorCode): Response => ({ errorCode }),
+    ({ errorCode, members }: Left): Response => ({
+      errorCode: single && errorCode === ErrorCode.NONE ? members[0]?.errorCode ?? ErrorCode.NONE : errorCode,
+      members: members.map(({ memberId, instanceId, errorCode }) => ({
+        memberId,
+        groupInstanceId: instanceId,
+        errorCode
+      }))
+    })
+  )
+  return true
+}
+
+export function handleOffsetCommit (
+  exchange: Exchange,
+  request: RequestOf<typeof offsetCommit>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof offsetCommit>
+  const { groupId, generationIdOrMemberEpoch, memberId, groupInstanceId } = request
+  const unknown = exchange.version >= 10 ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+  const offsets = offsetsToCommit(request.topics, unknown, context)
+  const mayBeOld = exchange.version < 10 && exchange.startedAt - context.metadata.currentAtMs >= currentMs
+  askGroup(
+    exchange,
+    context,
+    {
+      kind: 'offset-commit',
+      groupId,
+      generation: generationIdOrMemberEpoch,
+      memberId,
+      instanceId: groupInstanceId,
+      topics: offsets.topics
+    },
+    groupDeadlineMs,
+    (errorCode): Response => offsets.respond(() => errorCode),
+    ({ errorCodes }: OffsetsCommitted): Response =>
+      offsets.respond(offsets.isLost() ? () => tryAgain : part => errorCodes[part]!),
+    mayBeOld
+  )
+  return true
+}
+
+interface RequestedGroup {
+  readonly groupId: string
+  readonly topics: RequestOf<typeof offsetFetch>['groups'][number]['topics']
+}
+
+/**
+ * Removes duplicate groups, topics and partitions. If any entry of a group requests all topics, the result does too.
+ */
+export function distinctGroups (groups: readonly RequestedGroup[]): readonly RequestedGroup[] {
+  const merged = mergedBy(groups, ({ groupId }) => groupId, same => ({
+    groupId: same[0]!.groupId,
+    topics: same.some(({ topics }) => topics === null) ? null : same.flatMap(({ topics }) => topics!)
+  }))
+  return merged.map(({ groupId, topics }) => ({
+    groupId,
+    topics: topics === null
+      ? null
+      : [...Map.groupBy(topics, ({ name, topicId }) => `${topicId}/${name}`).values()].map(same => ({
+        ...same[0]!,
+        partitionIndexes: [...new Set(same.flatMap(({ partitionIndexes }) => partitionIndexes))]
+      }))
+  }))
+}
+
+export function handleOffsetFetch (
+  exchange: Exchange,
+  request: RequestOf<typeof offsetFetch>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof offsetFetch>
+  const single = exchange.version <= 7
+  const byId = exchange.version >= 10
+  const groups = distinctGroups(
+    single
+      ? [{ groupId: request.groupId, topics: request.topics?.map(topic => ({ ...topic, topicId: zeroUuid })) ?? null }]
+      : request.groups
+  )
+  const imageOf = ({ name, topicId }: { name: string, topicId: string }): TopicImage | undefined =>
+    byId ? context.metadata.byId(topicId) : context.metadata.byName(name)
+  const isKnown = (id: TopicId): boolean => context.metadata.byId(id) !== undefined
+  const rowOf = (
+    fetched: FetchedGroup,
+    requested: RequestedGroup,
+    isCurrent: boolean
+  ): { groupId: string, errorCode: number, topics: FetchedTopic[] } => {
+    const { groupId } = fetched
+    const topics = fetched.topics.filter(({ id }) => isKnown(id))
+    const partitionsOf = new Map<string, FetchedPartition[]>(
+      topics.map((
+        { id, partitions }
+      ) => [
+        id,
+        partitions.map(({ partition, offset, leaderEpoch, metadata, errorCode }) => ({
+          index: partition,
+          committedOffset: offset,
+          committedLeaderEpoch: leaderEpoch,
+          metadata,
+          errorCode
+        }))
+      ])
+    )
+    // Whether this broker learned of the topic only after it had queried the coordinator. The coordinator was then
+    // asked about an older topic of that name, or not asked about that name at all.
+    const isNewer = (image: TopicImage | undefined): boolean => image !== undefined && !partitionsOf.has(image.id)
+    // Whether the group has offsets in a topic that this broker does not know, while its metadata may be stale. The
+    // topic may then be new rather than deleted, and reporting no offset would make a consumer skip or repeat records.
+    const isBehind = !isCurrent && (topics.length < fetched.topics.length || !fetched.others.every(isKnown))
+    const errorCode =
+      fetched.errorCode === ErrorCode.NONE && (isBehind || requested.topics?.some(topic => isNewer(imageOf(topic))))
+        ? tryAgain
+        : fetched.errorCode
+    if (errorCode !== ErrorCode.NONE) {
+      // Version 1 has no group-level error, so each partition carries the error. aiokafka and sarama look only there,
+      // even in later versions. librdkafka, which uses version 7 and later, retries unstable partitions, but never
+      // missing partitions or those with another error.
+      const partitionCode = exchange.version >= 7 ? ErrorCode.UNSTABLE_OFFSET_COMMIT : errorCode
+      return { groupId, errorCode, topics: requested.topics?.map(topic => nothingFetched(topic, partitionCode)) ?? [] }
+    }
+    const wanted = requested.topics ??
+      topics.map(({ id }) => ({ name: context.metadata.byId(id)!.name, topicId: id, partitionIndexes: [] }))
+    return {
+      groupId,
+      errorCode,
+      topics: wanted.map(topic => {
+        const partitions = partitionsOf.get(imageOf(topic)?.id ?? '')
+        return partitions === undefined
+          ? nothingFetched(topic, byId ? ErrorCode.UNKNOWN_TOPIC_ID : ErrorCode.NONE)
+          : { name: topic.name, topicId: topic.topicId, partitions }
+      })
+    }
+  }
+  askGroups(exchange, context, {
+    groups,
+    request: groups => ({
+      kind: 'offset-fetch',
+      groups: groups.map(({ groupId, topics }) => {
+        const known = topics?.flatMap(topic => {
+          const image = imageOf(topic)
+          return image === undefined ? [] : [{ id: image.id, partitions: topic.partitionIndexes }]
+        }) ?? null
+        return { groupId, topics: known, isPartial: known?.length !== topics?.length }
+      }),
+      requiresStable: request.requireStable
+    }),
+    rows: reply => (reply as OffsetsFetched).groups,
+    rejected: ({ groupId }) => ({ groupId, errorCode: tryAgain, topics: [], others: [] }),
+    readsMetadata: true,
+    respond: (fetched, isCurrent): Response => {
+      const rows = fetched.map((group, at) => rowOf(group, groups[at]!, isCurrent))
+      return single ? { errorCode: rows[0]!.errorCode, topics: rows[0]!.topics } : { groups: rows }
+    }
+  })
+  return true
+}
+
+interface FetchedTopic {
+  name: string
+  topicId: string
+  partitions: FetchedPartition[]
+}
+interface FetchedPartition {
+  index: number
+  committedOffset: number
+  committedLeaderEpoch: number
+  metadata: string
+  errorCode: number
+}
+
+function nothingFetched (
+  { name, topicId, partitionIndexes }: NonNullable<RequestedGroup['topics']>[number],
+  errorCode: number
+): FetchedTopic {
+  return {
+    name,
+    topicId,
+    partitions: partitionIndexes.map(index => ({
+      index,
+      committedOffset: -1,
+      committedLeaderEpoch: -1,
+      metadata: '',
+      errorCode
+    }))
+  }
+}
+
+export function handleOffsetDelete (
+  exchange: Exchange,
+  request: RequestOf<typeof offsetDelete>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof offsetDelete>
+  if (request.groupId === '') {
+    exchange.respond({ errorCode: ErrorCode.INVALID_GROUP_ID, topics: [] } satisfies Response)
+    return true
+  }
+  const requested = [...Map.groupBy(request.topics, ({ name }) => name)].map(([name, same]) => ({
+    name,
+    image: context.metadata.byName(name),
+    indexes: [...new Set(same.flatMap(({ partitions }) => partitions.map(({ index }) => index)))]
+  }))
+  const topics = requested.flatMap(({ name, image, indexes }) =>
+    image === undefined
+      ? []
+      : [{ id: image.id, name, partitions: indexes.filter(index => image.partitions[index] !== undefined) }]
+  )
+  askGroup(
+    exchange,
+    context,
+    { kind: 'offset-delete', groupId: request.groupId, topics },
+    groupDeadlineMs,
+    (errorCode): Response => ({ errorCode, topics: [] }),
+    ({ errorCode, topics }: OffsetsDeleted): Response => {
+      const codes = new Map(
+        topics.flatMap(({ id, partitions }) =>
+          partitions.map(({ partition, errorCode }) => [`${id}/${partition}`, errorCode])
+        )
+      )
+      return {
+        errorCode,
+        topics: errorCode !== ErrorCode.NONE
+          ? []
+          : requested.map(({ name, image, indexes }) => ({
+            name,
+            partitions: indexes.map(index => ({
+              index,
+              errorCode: image?.partitions[index] === undefined
+                ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+                : codes.get(`${image.id}/${index}`)!
+            }))
+          }))
+      }
+    }
+  )
+  return true
+}
+
+export function handleDescribeGroups (
+  exchange: Exchange,
+  request: RequestOf<typeof describeGroups>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof describeGroups>
+  askGroups(exchange, context, {
+    groups: [...new Set(request.groups)].map(groupId => ({ groupId })),
+    request: groups => ({ kind: 'describe-groups', groupIds: groups.map(({ groupId }) => groupId) }),
+    rows: reply => (reply as GroupsDescribed).groups,
+    rejected: ({ groupId }, errorCode): DescribedGroup => ({
+      errorCode,
+      groupId,
+      state: 'Dead',
+      protocolType: '',
+      protocolName: '',
+      members: []
+    }),
+    respond: (groups): Response => ({
+      groups: groups.map(({ groupId, errorCode, state, protocolType, protocolName, members }) => ({
+        // Before version 6, a group that does not exist is reported as dead.
+        ...errorCode === ErrorCode.NONE && state === 'Dead' && exchange.version >= 6
+          ? { errorCode: ErrorCode.GROUP_ID_NOT_FOUND, errorMessage: `there is no group ${groupId}` }
+          : { errorCode },
+        groupId,
+        groupState: errorCode === ErrorCode.NONE ? state : '',
+        protocolType,
+        protocolData: protocolName,
+        members: members.map(({ memberId, instanceId, clientId, clientHost, metadata, assignment }) => ({
+          memberId,
+          groupInstanceId: instanceId,
+          clientId,
+          clientHost,
+          memberMetadata: metadata,
+          memberAssignment: assignment
+        })),
+        authorizedOperations: request.includeAuthorizedOperations ? groupOperations : operationsNotRequested
+      }))
+    })
+  })
+  return true
+}
+
+/** Lists only the groups of this broker. Clients send the request to every broker. */
+export function handleListGroups (
+  exchange: Exchange,
+  request: RequestOf<typeof listGroups>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof listGroups>
+  const { statesFilter: states, typesFilter: types } = request
+  // A connection to a thread's own port gets an empty list. Tools see each thread as a broker and query them all, so
+  // they would show each group several times.
+  const targets = exchange.session.thread !== undefined ? [] : context.gateway.coordinators.here()
+  const requests = targets.map(target => ({ target, body: { kind: 'list-groups', states, types } as const }))
+  askSeveral(exchange, context, requests, groupDeadlineMs, (replies): Response => {
+    const groups = replies.flatMap(reply => reply.kind === 'undeliverable' ? [] : (reply as GroupsListed).groups)
+    const byId = new Map(groups.map(group => [group.groupId, group]))
+    return {
+      // On this error a client retries, and may show the groups that it has received so far.
+      errorCode: replies.some(({ kind }) => kind === 'undeliverable')
+        ? ErrorCode.COORDINATOR_NOT_AVAILABLE
+        : ErrorCode.NONE,
+      groups: [...byId.values()].sort((a, b) => a.groupId < b.groupId ? -1 : 1)
+        .map(({ groupId, protocolType, state, type }) => ({
+          groupId,
+          protocolType,
+          groupState: state,
+          groupType: type
+        }))
+    }
+  })
+  return true
+}
+
+export function handleDeleteGroups (
+  exchange: Exchange,
+  request: RequestOf<typeof deleteGroups>,
+  context: RequestContext
+): boolean {
+  askGroups(exchange, context, {
+    groups: [...new Set(request.groupNames)].map(groupId => ({ groupId })),
+    request: groups => ({ kind: 'delete-groups', groupIds: groups.map(({ groupId }) => groupId) }),
+    rows: reply => (reply as GroupsDeleted).groups,
+    rejected: ({ groupId }, errorCode) => ({ groupId, errorCode }),
+    respond: (results): ResponseOf<typeof deleteGroups> => ({ results })
+  })
+  return true
+}

@@ -1,0 +1,86 @@
+/** Converts the offsets that a client commits, with or without a transaction, for the group coordinator. */
+import type { OffsetCommit } from '../../../../actors/groups/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { zeroUuid } from '../../../../protocol/schema.ts'
+import type { RequestContext } from '../../request-context.ts'
+
+/**
+ * An offset commit refreshes this thread's metadata only if the last refresh is this many milliseconds old, because
+ * commits are frequent. Consumers send OffsetFetch first, which always refreshes it.
+ */
+export const currentMs = 1000
+
+type Topics = OffsetCommit['topics']
+type Partition = Topics[number]['partitions'][number]
+
+interface RequestedTopic {
+  readonly name: string
+  /** Absent in the versions that identify topics only by name. */
+  readonly topicId?: string
+  readonly partitions: ReadonlyArray<
+    {
+      readonly index: number
+      readonly committedOffset: number
+      readonly committedLeaderEpoch: number
+      readonly committedMetadata: string | null
+    }
+  >
+}
+
+interface TopicResults {
+  topics: Array<{ name: string, topicId: string, partitions: Array<{ index: number, errorCode: number }> }>
+}
+
+export interface OffsetsToCommit {
+  /** The offsets to send to the coordinator. */
+  readonly topics: Topics
+  /** @param codeOf  returns the coordinator's error code for the nth partition in `topics` */
+  respond(codeOf: (part: number) => number): TopicResults
+  /**
+   * Whether one of the topics has been deleted since the request arrived, which discards its offsets. The commit must
+   * then fail, because the client may have meant a new topic of the same name.
+   */
+  isLost(): boolean
+}
+
+/**
+ * Rejects unknown topics and partitions, and collects the rest for the coordinator.
+ * @param unknown  the error for a topic that does not exist
+ */
+export function offsetsToCommit (
+  requested: readonly RequestedTopic[],
+  unknown: number,
+  { metadata }: RequestContext
+): OffsetsToCommit {
+  const open: Array<{ errorCode: number }> = []
+  const topics: Array<Topics[number]> = []
+  const response = {
+    topics: requested.map(({ name, topicId = zeroUuid, partitions }) => {
+      const image = metadata.find(name, topicId)
+      const known: Partition[] = []
+      const rows = partitions.map(({ index, committedOffset, committedLeaderEpoch, committedMetadata }) => {
+        const row = { index, errorCode: image === undefined ? unknown : ErrorCode.UNKNOWN_TOPIC_OR_PARTITION as number }
+        if (image?.partitions[index] !== undefined) {
+          open.push(row)
+          known.push({
+            partition: index,
+            offset: committedOffset,
+            leaderEpoch: committedLeaderEpoch,
+            metadata: committedMetadata
+          })
+        }
+        return row
+      })
+      if (known.length > 0) topics.push({ id: image!.id, partitions: known })
+      return { name, topicId, partitions: rows }
+    })
+  }
+  return {
+    topics,
+    respond: codeOf => {
+      for (const [part, row] of open.entries()) row.errorCode = codeOf(part)
+      return response
+    },
+    isLost: () => topics.some(({ id }) => metadata.byId(id) === undefined)
+  }
+}

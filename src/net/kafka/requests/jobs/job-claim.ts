@@ -1,0 +1,68 @@
+/**
+ * A client's request for jobs. If the connection ends, so does the wait, and the leader takes back the jobs that it has
+ * not sent yet. Jobs that still arrive stay reserved: the client may have received them with the same token over
+ * another connection, and releasing them would give them to a second worker.
+ */
+import type { ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../../../../actors/jobs/messages.ts'
+import { tubeResource } from '../../../../domain/acl.ts'
+import type { ActorId } from '../../../../base/ids.ts'
+import type { RequestBody, Reply, Undeliverable } from '../../../../runtime/actor.ts'
+import type { Exchange, Polled, Work } from '../../session.ts'
+import type { Requester } from '../../../gateway/requests-in-flight.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { undeliverableCode } from '../undeliverable.ts'
+
+/** What the leader identifies a claim by. */
+type ClaimKey = Pick<EndClaim, 'token' | 'caller'>
+
+export class JobClaim implements Requester, Work {
+  readonly #exchange: Exchange
+  readonly #context: RequestContext
+  readonly #target: ActorId
+  readonly #key: ClaimKey
+  #tubes: readonly string[] | undefined
+
+  /** @param target  the leader of the job queue */
+  constructor (exchange: Exchange, context: RequestContext, target: ActorId, key: ClaimKey) {
+    this.#exchange = exchange
+    this.#context = context
+    this.#target = target
+    this.#key = key
+  }
+
+  ask (body: RequestBody<ClaimJobs | ClaimJob>, deadlineMs: number): void {
+    this.#exchange.work = this
+    if (body.kind === 'claim-jobs') this.#tubes = body.tubes
+    this.#context.gateway.request(this, 0, this.#target, body, 0, deadlineMs)
+  }
+
+  handleResponse (_part: number, reply: Reply): void {
+    this.#exchange.work = undefined
+    if (reply.kind === 'undeliverable') {
+      return this.#exchange.respond({ errorCode: undeliverableCode(reply as Undeliverable) })
+    }
+    const { errorCode, jobs } = reply as JobsClaimed
+    // The bodies are borrowed and the response is sent later, so they are copied, small ones into Node's pool.
+    this.#exchange.respond({ errorCode, jobs: jobs.map(job => ({ ...job, body: Buffer.from(job.body) })) })
+  }
+
+  /** Tells the leader to reply now, with the jobs that it has so far. */
+  stopWaiting (): void {
+    this.#context.gateway.tell<EndClaim>(this.#target, { kind: 'end-claim', ...this.#key })
+  }
+
+  polled (): Polled {
+    return { topics: this.#tubes?.map(tube => ({ name: tubeResource(tube) })) ?? [] }
+  }
+
+  /** The client polls again, and that request is checked against the new ACLs. */
+  interrupt (): void {
+    this.stopWaiting()
+  }
+
+  abandoned (): void {
+    this.#context.gateway.tell<EndClaim>(this.#target, { kind: 'end-claim', ...this.#key, isAbandoned: true })
+  }
+
+  release (): void {}
+}

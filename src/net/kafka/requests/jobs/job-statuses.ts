@@ -1,0 +1,80 @@
+/** The job APIs that read outcomes, results and progress. The leader checks the rights, as only it knows the tubes. */
+import type { ChildrenListed, EndWait, JobStatus, JobStatuses } from '../../../../actors/jobs/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { RequestOf } from '../../../../protocol/api.ts'
+import type { jobChildren } from '../../../../protocol/apis/job-children.ts'
+import type { jobWait } from '../../../../protocol/apis/job-wait.ts'
+import { jobOutcomes, jobStates, type jobStatus, requestJobsMax } from '../../../../protocol/jobs.ts'
+import type { WriteOf } from '../../../../protocol/schema.ts'
+import type { Undeliverable } from '../../../../runtime/actor.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { Exchange } from '../../session.ts'
+import { askLeader, callerOf, copyOf, deadlineMs, leaderFor, reject, rejectsForLevel, waitMsMax } from './job-leader.ts'
+import { undeliverableCode } from '../undeliverable.ts'
+
+const badIds = `a request takes up to ${requestJobsMax} job ids, none of them negative`
+const areIds = (ids: readonly number[]): boolean => ids.length <= requestJobsMax && ids.every(id => id >= 0)
+
+export function handleJobWait (
+  exchange: Exchange,
+  { token, isNew, removedIds, ids, maxWaitMs }: RequestOf<typeof jobWait>,
+  context: RequestContext
+): boolean {
+  if (token < 0) return reject(exchange, ErrorCode.INVALID_REQUEST, 'the token of a wait is negative')
+  if (!areIds(ids) || !areIds(removedIds)) return reject(exchange, ErrorCode.INVALID_REQUEST, badIds)
+  if (rejectsForLevel(exchange, context)) return true
+  const caller = callerOf(exchange, context)
+  if (token === 0) return askLeader<JobStatuses>(exchange, context, { kind: 'find-statuses', ids, caller }, responseOf)
+  const target = leaderFor(exchange, context)
+  if (target === undefined) return true
+
+  const { gateway } = context
+  // A change of the ACLs need not interrupt the wait, because the leader checks each job again when it responds.
+  const end = (): void => gateway.tell<EndWait>(target, { kind: 'end-wait', token, caller })
+  exchange.work = { abandoned: end, stopWaiting: end, release: () => {} }
+  const waitMs = Math.min(Math.max(0, maxWaitMs), waitMsMax)
+  const request = { kind: 'wait-jobs', token, isNew, remove: removedIds, add: ids, waitMs, caller } as const
+  gateway.call(target, request, waitMs + deadlineMs, reply => {
+    exchange.work = undefined
+    exchange.respond(
+      reply.kind === 'undeliverable'
+        ? { errorCode: undeliverableCode(reply as Undeliverable) }
+        : responseOf(reply as JobStatuses)
+    )
+  })
+  return true
+}
+
+export function handleJobChildren (
+  exchange: Exchange,
+  { parents, after, limit }: RequestOf<typeof jobChildren>,
+  context: RequestContext
+): boolean {
+  if (!areIds(parents) || after < 0) return reject(exchange, ErrorCode.INVALID_REQUEST, badIds)
+  return rejectsForLevel(exchange, context) || askLeader<ChildrenListed>(exchange, context, {
+    kind: 'list-children',
+    parents,
+    after,
+    limit: Math.min(Math.max(1, limit), requestJobsMax),
+    caller: callerOf(exchange, context)
+  }, reply => ({ ...responseOf(reply), counts: reply.counts }))
+}
+
+const responseOf = ({ errorCode, jobs, hasMore }: Omit<JobStatuses, 'kind'>): object => ({
+  errorCode,
+  jobs: jobs.map(statusOf),
+  hasMore
+})
+
+/** The bytes are copied, because they are borrowed and the response is sent later. */
+const statusOf = (job: JobStatus): WriteOf<typeof jobStatus> => ({
+  id: job.id,
+  state: job.state === 'unknown' ? -1 : jobStates.indexOf(job.state),
+  tube: job.tube,
+  outcome: jobOutcomes.indexOf(job.outcome),
+  result: job.result && copyOf(job.result),
+  resultDropped: job.resultDropped,
+  isGone: job.isGone,
+  progress: job.progress && copyOf(job.progress),
+  lastError: job.lastError
+})

@@ -1,0 +1,325 @@
+/**
+ * The job queue APIs on the Kafka port. Clients send them to the leader of `__jobs`, which the first request creates.
+ */
+import { noActor } from '../../../../actors/controller/messages.ts'
+import {
+  earlierState,
+  idempotencyKeyBytesMax,
+  ttrMsMax,
+  type JobCancelled,
+  type JobDone,
+  type JobFound,
+  type JobsKicked,
+  type JobsPut,
+  type NewJob,
+  type SeenJob,
+  type TubesListed
+} from '../../../../actors/jobs/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { isTubeName, jobBounds } from '../../../../domain/job-bounds.ts'
+import { hasControlOptions, problemOfJobs } from '../../../../domain/job-options.ts'
+import { searchBounds } from '../../../../domain/job-search.ts'
+import { cutText } from '../../../../base/text/cut.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { jobCancel } from '../../../../protocol/apis/job-cancel.ts'
+import type { jobFind } from '../../../../protocol/apis/job-find.ts'
+import type { jobFinish } from '../../../../protocol/apis/job-finish.ts'
+import type { jobLimits } from '../../../../protocol/apis/job-limits.ts'
+import type { jobPut } from '../../../../protocol/apis/job-put.ts'
+import type { jobReserve } from '../../../../protocol/apis/job-reserve.ts'
+import type { jobTubes } from '../../../../protocol/apis/job-tubes.ts'
+import {
+  cancellations,
+  childFailurePolicies,
+  finishActions,
+  jobOutcomes,
+  jobStates,
+  requestJobsMax,
+  tubeHolds
+} from '../../../../protocol/jobs.ts'
+import type { Undeliverable } from '../../../../runtime/actor.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { askSeveral } from '../ask-several.ts'
+import { JobClaim } from './job-claim.ts'
+import {
+  askLeader,
+  callerOf,
+  copyOf,
+  deadlineMs,
+  hasControl,
+  isValidRetry,
+  leaderFor,
+  leaderOf,
+  reject,
+  rejectsControl,
+  rejectsForLevel,
+  retryOf,
+  waitMsMax
+} from './job-leader.ts'
+import { undeliverableCode } from '../undeliverable.ts'
+
+const tubesMax = 100_000
+
+export function handleJobPut (
+  exchange: Exchange,
+  { jobs: requested, retry }: RequestOf<typeof jobPut>,
+  context: RequestContext
+): boolean {
+  const isValid = requested.length <= requestJobsMax && isValidRetry(retry) &&
+    requested.every(({ tube, priority, delayMs, ttrMs, ownId, onChildFailure }) =>
+      isTubeName(tube) && Buffer.byteLength(ownId) <= idempotencyKeyBytesMax && priority >= 0 &&
+      priority <= jobBounds.priorityMax && delayMs >= 0 && ttrMs >= 0 && ttrMs <= ttrMsMax &&
+      onChildFailure in childFailurePolicies
+    )
+  if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  const jobs = requested.map(job => newJob(job, hasControl(context)))
+  if (exchange.version > 0) {
+    if (rejectsForLevel(exchange, context) || (jobs.some(hasControlOptions) && rejectsControl(exchange, context))) {
+      return true
+    }
+    const problem = problemOfJobs(jobs)
+    if (problem !== undefined) return reject(exchange, ErrorCode.INVALID_REQUEST, problem)
+  }
+  return askLeader<JobsPut>(
+    exchange,
+    context,
+    { kind: 'put-jobs', jobs, retry: retryOf(retry, exchange, context) },
+    reply => reply
+  )
+}
+
+const newJob = (job: RequestOf<typeof jobPut>['jobs'][number], keepsTrace: boolean): NewJob => ({
+  tube: job.tube,
+  priority: job.priority,
+  delayMs: job.delayMs,
+  ttrMs: Math.max(1, job.ttrMs),
+  ownId: job.ownId,
+  body: job.body,
+  key: job.key === '' ? undefined : job.key,
+  keepMs: job.keepMs === 0 ? undefined : job.keepMs,
+  parent: job.parent === -1 ? undefined : job.parent,
+  onChildFailure: childFailurePolicies[job.onChildFailure],
+  keepFailedMs: job.keepFailedMs === 0 ? undefined : job.keepFailedMs,
+  debounceId: job.debounceId === '' ? undefined : job.debounceId,
+  trace: job.trace !== '' && keepsTrace && Buffer.byteLength(job.trace) <= jobBounds.traceBytesMax
+    ? job.trace
+    : undefined
+})
+
+export function handleJobReserve (
+  exchange: Exchange,
+  { tubes, id, limit, token, maxWaitMs, endsWait }: RequestOf<typeof jobReserve>,
+  context: RequestContext
+): boolean {
+  if (token <= 0 || (id === 0 && !endsWait && (tubes.length === 0 || !tubes.every(isTubeName)))) {
+    return reject(exchange, ErrorCode.INVALID_REQUEST)
+  }
+  const target = leaderFor(exchange, context)
+  if (target === undefined) return true
+  const caller = callerOf(exchange, context)
+  const claim = new JobClaim(exchange, context, target, { token, caller })
+  if (endsWait) {
+    claim.stopWaiting()
+    exchange.respond({ errorCode: ErrorCode.NONE })
+  } else if (id !== 0) claim.ask({ kind: 'claim-job', id, token, caller }, deadlineMs)
+  else {
+    // A worker over its consume rate waits on no tube. Pausing its socket would hide that it ends the wait or leaves.
+    const delayMs = exchange.session.throttle?.readDelayMs() ?? 0
+    const waitMs = Math.min(Math.max(0, maxWaitMs), delayMs || waitMsMax)
+    const watched = delayMs > 0 ? [] : [...new Set(tubes)]
+    claim.ask({ kind: 'claim-jobs', tubes: watched, limit, token, waitMs, caller }, waitMs + deadlineMs)
+  }
+  return true
+}
+
+export function handleJobFinish (
+  exchange: Exchange,
+  request: RequestOf<typeof jobFinish>,
+  context: RequestContext
+): boolean {
+  const { jobs } = request
+  const isValid = jobs.length <= requestJobsMax &&
+    jobs.every(({ to, delayMs, priority, retry }) =>
+      isValidRetry(retry) && to in finishActions && delayMs >= 0 && priority >= -1 && priority <= jobBounds.priorityMax
+    )
+  if (!isValid) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if (exchange.version > 0) {
+    if (rejectsForLevel(exchange, context)) return true
+    const problem = tooLarge(request)
+    if (problem !== undefined) return reject(exchange, ErrorCode.MESSAGE_TOO_LARGE, problem)
+  }
+  const target = leaderOf(context)
+  // If the topic does not exist, neither does the job, so the topic is not created here.
+  if (target === undefined || target === noActor) return reject(exchange, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  const caller = callerOf(exchange, context)
+  askSeveral(
+    exchange,
+    context,
+    jobs.map(
+      ({ id, token, to: action, delayMs, priority, postpone, error, stack, value, resultDropped, isLate, retry }) => {
+        const to = finishActions[action]!
+        return {
+          target,
+          body: to === 'extended'
+            ? { kind: 'extend-job', id, token, progress: value ?? undefined, caller }
+            : {
+              kind: 'finish-job',
+              id,
+              token,
+              to,
+              delayMs,
+              priority,
+              postpone,
+              error: cut(error, jobBounds.errorBytesMax),
+              stack: cut(stack, jobBounds.stackBytesMax),
+              result: value ?? undefined,
+              resultDropped,
+              isLate,
+              retry: retryOf(retry, exchange, context),
+              caller
+            }
+        }
+      }
+    ),
+    deadlineMs,
+    replies => ({
+      errorCode: ErrorCode.NONE,
+      jobs: replies.map(reply => {
+        if (reply.kind === 'undeliverable') {
+          return { errorCode: undeliverableCode(reply as Undeliverable), isDone: false }
+        }
+        const { errorCode, isDone, isRepeated } = reply as JobDone
+        return { errorCode, isDone, isRepeated }
+      })
+    })
+  )
+  return true
+}
+
+export function handleJobCancel (
+  exchange: Exchange,
+  { id, retry }: RequestOf<typeof jobCancel>,
+  context: RequestContext
+): boolean {
+  if (!isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  return rejectsControl(exchange, context) || askLeader<JobCancelled>(exchange, context, {
+    kind: 'cancel-job',
+    id,
+    retry: retryOf(retry, exchange, context),
+    caller: callerOf(exchange, context)
+  }, reply => ({ ...reply, found: cancellations.indexOf(reply.found) }))
+}
+
+export function handleJobFind (
+  exchange: Exchange,
+  { id, tube, state, withBody, limit, allStates, ownId, search }: RequestOf<typeof jobFind>,
+  context: RequestContext
+): boolean {
+  const wanted = jobStates[state]
+  if (wanted === undefined || (id === 0 && !isTubeName(tube))) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if ((ownId !== '' || search !== null) && rejectsControl(exchange, context)) return true
+  // `withBody` decides about the right that the request needs.
+  if (search !== null && (!withBody || Buffer.byteLength(search.text) > searchBounds.textBytesMax)) {
+    const text = `a search needs the bodies, and a text of at most ${searchBounds.textBytesMax} bytes`
+    return reject(exchange, ErrorCode.INVALID_REQUEST, text)
+  }
+  return askLeader<JobFound>(exchange, context, {
+    kind: 'find-job',
+    id,
+    tube,
+    state: wanted,
+    limit: Math.max(1, limit),
+    withBody,
+    ownId: ownId === '' ? undefined : ownId,
+    search: search ?? undefined,
+    caller: callerOf(exchange, context)
+  }, ({ errorCode, jobs, cursor }) => ({
+    errorCode,
+    cursor,
+    jobs: (allStates ? jobs : inEarlierStates(jobs)).map(foundJob)
+  }))
+}
+
+export function handleJobTubes (
+  exchange: Exchange,
+  { tube, kick, buriedOnly, pauseMs, limit, isEndless, retry }: RequestOf<typeof jobTubes>,
+  context: RequestContext
+): boolean {
+  const lists = kick <= 0 && pauseMs < 0
+  if ((tube !== '' || !lists) && !isTubeName(tube)) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if (lists) {
+    return askLeader<TubesListed>(exchange, context, {
+      kind: 'list-tubes',
+      tube,
+      limit: Math.min(tubesMax, Math.max(0, limit)),
+      // The rules have checked a single tube already. The leader filters a list before it applies the limit.
+      caller: tube === '' ? callerOf(exchange, context) : undefined
+    }, ({ errorCode, tubes, omitted }) => ({
+      errorCode,
+      tubes: tubes.map(tube => ({ ...tube, heldBy: tubeHolds.indexOf(tube.heldBy) })),
+      omitted
+    }))
+  }
+  if (kick > 0) {
+    return askLeader<JobsKicked>(
+      exchange,
+      context,
+      { kind: 'kick-jobs', tube, limit: kick, buriedOnly },
+      ({ errorCode, count }) => ({ errorCode, kicked: count })
+    )
+  }
+  if (!isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  if (isEndless && rejectsControl(exchange, context)) return true
+  const pause = { kind: 'pause-tube', tube, pauseMs, isEndless, retry: retryOf(retry, exchange, context) } as const
+  return askLeader<JobDone>(exchange, context, pause, ({ errorCode, errorMessage, isDone }) => ({
+    errorMessage,
+    errorCode: errorCode === ErrorCode.NONE && !isDone ? ErrorCode.RESOURCE_NOT_FOUND : errorCode
+  }))
+}
+
+export function handleJobLimits (
+  exchange: Exchange,
+  { tube, retry, ...limits }: RequestOf<typeof jobLimits>,
+  context: RequestContext
+): boolean {
+  if (!isTubeName(tube) || !isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
+  return rejectsForLevel(exchange, context) ||
+    (limits.perMs > jobBounds.unrecordedPeriodMsMax && rejectsControl(exchange, context)) ||
+    askLeader<JobDone>(
+      exchange,
+      context,
+      { kind: 'set-limits', tube, limits, retry: retryOf(retry, exchange, context) },
+      reply => reply
+    )
+}
+
+/** A long text is cut rather than rejected, because ending a reservation must always work. */
+const cut = (text: string, bytesMax: number): string | undefined => text === '' ? undefined : cutText(text, bytesMax)
+
+function tooLarge ({ jobs }: RequestOf<typeof jobFinish>): string | undefined {
+  const { resultBytesMax, progressBytesMax } = jobBounds
+  for (const { id, to, value } of jobs) {
+    const [name, bytesMax] = finishActions[to] === 'extended'
+      ? ['progress', progressBytesMax]
+      : ['result', resultBytesMax]
+    if (value !== null && value.length > bytesMax) {
+      return `the ${name} of job ${id} has ${value.length} bytes; the limit is ${bytesMax}`
+    }
+  }
+  return undefined
+}
+
+/** Earlier clients know nothing of flows. Like those of beanstalkd, they see a job that waits as delayed. */
+const inEarlierStates = (jobs: readonly SeenJob[]): SeenJob[] =>
+  jobs.filter(({ state }) => state !== 'done').map(job => ({ ...job, state: earlierState(job.state) }))
+
+/** The bytes are copied, because they are borrowed and the response is sent later. */
+const foundJob = (job: SeenJob): NonNullable<ResponseOf<typeof jobFind>['jobs']>[number] => ({
+  ...job,
+  state: jobStates.indexOf(job.state),
+  outcome: jobOutcomes.indexOf(job.outcome),
+  onChildFailure: childFailurePolicies.indexOf(job.onChildFailure),
+  body: copyOf(job.body),
+  progress: job.progress && copyOf(job.progress)
+})

@@ -1,0 +1,34 @@
+/** HalfState: lists the half messages, which a producer has prepared but has not yet committed or rolled back. */
+import type { HalfListed } from '../../../../actors/partition/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { halfState } from '../../../../protocol/apis/half-state.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { askPartitions } from '../ask-partitions.ts'
+import { pageMessagesMax, type Writable } from './delayed.ts'
+
+type StateResult = ResponseOf<typeof halfState>['topics'][number]['partitions'][number]
+
+export function handleHalfState (
+  exchange: Exchange,
+  { topics, inDoubtOnly, limit }: RequestOf<typeof halfState>,
+  context: RequestContext
+): boolean {
+  askPartitions(exchange, context, {
+    topics,
+    request: ({ afterOffset }) => ({
+      kind: 'half-list',
+      afterOffset,
+      inDoubtOnly,
+      limit: Math.min(Math.max(limit, 0), pageMessagesMax)
+    }),
+    emptyResult: ({ index }): Writable<StateResult> => ({ index, errorCode: ErrorCode.NONE }),
+    onReply: (reply, result, done) => {
+      const { errorCode, prepared, inDoubt, messages } = reply as HalfListed
+      Object.assign(result, { errorCode, prepared, inDoubt, messages })
+      done()
+    }
+  })
+  return true
+}

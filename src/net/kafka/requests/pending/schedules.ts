@@ -1,0 +1,87 @@
+/** The APIs for schedules. Each request goes to the leader of one partition, or to that of the job queue. */
+import { noActor } from '../../../../actors/controller/messages.ts'
+import type { ScheduleRequest, SchedulesFound } from '../../../../actors/partition/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { Timing } from '../../../../base/timing/timing.ts'
+import { schedulesLevelProblem } from '../../../../base/versions.ts'
+import type { RequestOf } from '../../../../protocol/api.ts'
+import type { scheduleControl } from '../../../../protocol/apis/schedule-control.ts'
+import type { scheduleDelete } from '../../../../protocol/apis/schedule-delete.ts'
+import type { scheduleList } from '../../../../protocol/apis/schedule-list.ts'
+import type { scheduleSet } from '../../../../protocol/apis/schedule-set.ts'
+import { scheduleActions } from '../../../../protocol/schedules.ts'
+import type { RequestBody } from '../../../../runtime/actor.ts'
+import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'
+import { ownerOf } from '../../../gateway/owner-rights.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { Exchange } from '../../session.ts'
+import { askOne } from '../ask-one.ts'
+import { askLeader, callerOf, deadlineMs, reject } from '../jobs/job-leader.ts'
+import { ownToken } from '../own-token.ts'
+
+export function handleScheduleSet (
+  exchange: Exchange,
+  { topic, partition, name, timing, retry, ...template }: RequestOf<typeof scheduleSet>,
+  context: RequestContext
+): boolean {
+  return ask(exchange, context, topic, partition, {
+    kind: 'set-schedule',
+    name,
+    timing: timing as Timing,
+    template,
+    retry,
+    sender: ownerOf(exchange.session, context.gateway)
+  })
+}
+
+export function handleScheduleDelete (
+  exchange: Exchange,
+  { topic, partition, name, tube, retry }: RequestOf<typeof scheduleDelete>,
+  context: RequestContext
+): boolean {
+  return ask(exchange, context, topic, partition, { kind: 'delete-schedule', name, tube, retry })
+}
+
+export function handleScheduleList (
+  exchange: Exchange,
+  { topic, partition, after, afterTube, tube }: RequestOf<typeof scheduleList>,
+  context: RequestContext
+): boolean {
+  return ask(exchange, context, topic, partition, { kind: 'list-schedules', after, afterTube, tube })
+}
+
+export function handleScheduleControl (
+  exchange: Exchange,
+  { topic, partition, ...request }: RequestOf<typeof scheduleControl>,
+  context: RequestContext
+): boolean {
+  const action = scheduleActions.find(action => action === request.action)
+  if (action !== undefined) {
+    const sender = ownerOf(exchange.session, context.gateway)
+    return ask(exchange, context, topic, partition, { kind: 'control-schedule', ...request, action, sender })
+  }
+  return reject(exchange, ErrorCode.INVALID_REQUEST, `the action must be one of ${scheduleActions.join(', ')}`)
+}
+
+function ask (
+  exchange: Exchange,
+  context: RequestContext,
+  topic: string,
+  partition: number,
+  given: RequestBody<ScheduleRequest>
+): boolean {
+  const body = 'retry' in given && given.retry ? { ...given, retry: ownToken(given.retry, exchange) } : given
+  const levelProblem = schedulesLevelProblem('schedules', context.metadata.cluster.featureLevel)
+  if (levelProblem !== undefined) return reject(exchange, ErrorCode.UNSUPPORTED_VERSION, levelProblem)
+  if (topic === '') return askLeader(exchange, context, { ...body, caller: callerOf(exchange, context) }, responseOf)
+  const image = context.metadata.byName(topic)
+  const actor = openPartition(image, partition)?.actor
+  if (actor === undefined) exchange.respond({ errorCode: noPartition(image, false) })
+  else if (actor === noActor) exchange.respond({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+  else {
+    askOne<SchedulesFound, object>(exchange, context, actor, body, deadlineMs, errorCode => ({ errorCode }), responseOf)
+  }
+  return true
+}
+
+const responseOf = ({ kind: _kind, correlation: _correlation, ...response }: SchedulesFound): object => response

@@ -1,0 +1,549 @@
+/**
+ * Fetch: asks each partition where its bytes are (the plan), waits until there are enough, reads them on this thread,
+ * and responds.
+ *
+ * ```
+ *  plan ----> enough, or nothing to wait for ----> read ----> respond
+ *    ^  \                                           ^
+ *    |   not enough                                 | time is up
+ *    |    v                                         |
+ *    +-- watch: each partition replies again when it has more for clients
+ * ```
+ * A read may find only batches that the client must not see. Its partition then plans the next read from where that one
+ * ended, even after the wait is over, because a client advances only by the batches that it receives.
+ */
+import { noActor, noNode } from '../../../../actors/controller/messages.ts'
+import type { Fetch, Fetched, Unwatch } from '../../../../actors/partition/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { metrics } from '../../../../base/metrics/metrics.ts'
+import { topicMetrics } from '../../../../base/metrics/topic-metrics.ts'
+import type { ActorId, NodeId, TopicId } from '../../../../base/ids.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { fetch } from '../../../../protocol/apis/fetch.ts'
+import type { Reply, TimerId, Undeliverable } from '../../../../runtime/actor.ts'
+import { noPartition, openPartition, seemsEmpty } from '../../../gateway/metadata-cache.ts'
+import type { FileRange } from '../../../file-socket.ts'
+import type { Exchange, Polled, Work } from '../../session.ts'
+import {
+  FetchSession,
+  fetchTargets,
+  sessionlessTargets,
+  sessionPartitionsMax,
+  type FetchTarget
+} from '../../fetch-session.ts'
+import { onListener } from '../../listener-addresses.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { TimeWaiter } from '../../../gateway/gateway.ts'
+import type { Requester } from '../../../gateway/requests-in-flight.ts'
+import type { FetchReader, ReadLease } from '../../fetch-reader.ts'
+import { LeaderHints } from './leader-hints.ts'
+import { preferredReplica } from './read-replica.ts'
+
+type Request = RequestOf<typeof fetch>
+type Response = ResponseOf<typeof fetch>
+type PartitionResponse = Response['topics'][number]['partitions'][number]
+
+/** The maximum response size, whatever the client requests. It limits the read memory that one response holds. */
+const responseBytesMax = 8 * 1024 * 1024
+const maxWaitMsMax = 300_000
+/** The delay before a partition that is moving to another thread, or replacing a file, is asked again. */
+const retryMs = 5
+/** A partition normally replies immediately with the location of its records. After this long it is considered gone. */
+const planDeadlineMs = 30_000
+/** A fetch reads past hidden and aborted batches for at most this long. The client's next fetch resumes there. */
+const skipMsMax = 5000
+/** The same limit for a fetch that has records of another partition to return. */
+const skipBesideRecordsMsMax = 50
+
+interface Part {
+  readonly target: FetchTarget
+  /** {@link noActor} if the partition is unknown, not on this broker, or internal and therefore always empty. */
+  readonly actor: ActorId
+  readonly topicId: TopicId | undefined
+  errorCode: number
+  highWatermark: number
+  lastStableOffset: number
+  logStartOffset: number
+  plan: Fetched['plan']
+  diverging: NonNullable<Fetched['diverging']> | null
+  /** The replica that the client should read from instead, or {@link noNode} to stay here. */
+  readReplica: NodeId
+  /** `hasUpdate` and `plannedBytes` are what this partition currently adds to `#updatedParts` and `#plannedBytes`. */
+  hasUpdate: boolean
+  plannedBytes: number
+  lease: ReadLease<Uint8Array | FileRange> | undefined
+  /** Whether a request to the partition is in flight. */
+  waiting: boolean
+  /** The correlation of the request in flight. */
+  correlation: number
+  /** The partition replies to the request in flight once the client can read beyond this offset. */
+  beyond: number
+  /** The progress of the reads that have found nothing for the client. */
+  passed: Fetch['passed']
+  /** The abort marker that moves the client past those reads, if no records follow. */
+  marker: Part['lease']
+}
+
+const noBytes = new Uint8Array(0)
+const none: readonly never[] = []
+
+export function handleFetch (exchange: Exchange, request: Request, context: RequestContext): boolean {
+  const { session } = exchange
+  const { sessionId, sessionEpoch } = request
+  if (!session.beginFetch()) return false
+  let fetchSession: FetchSession | undefined
+  let incremental = false
+  if (sessionEpoch === -1) {
+    if (sessionId !== 0) session.fetchSession = undefined
+  } else if (sessionEpoch === 0) {
+    const targets = fetchTargets(request.topics)
+    session.fetchSession = targets.size <= sessionPartitionsMax
+      ? new FetchSession(context.nextFetchSessionId(), targets)
+      : undefined
+    fetchSession = session.fetchSession
+  } else {
+    fetchSession = session.fetchSession
+    const errorCode = fetchSession === undefined || fetchSession.id !== sessionId
+      ? ErrorCode.FETCH_SESSION_ID_NOT_FOUND
+      : fetchSession.epoch !== sessionEpoch
+      ? ErrorCode.INVALID_FETCH_SESSION_EPOCH
+      : ErrorCode.NONE
+    if (errorCode !== ErrorCode.NONE) {
+      session.fetchEnded()
+      exchange.respond({ errorCode, sessionId: 0, topics: [] } satisfies Response)
+      return true
+    }
+    fetchSession!.update(request)
+    incremental = true
+  }
+  const targets = fetchSession?.targets() ?? sessionlessTargets(request.topics)
+  new FetchRequest(exchange, request, context, targets, fetchSession, incremental).plan()
+  return true
+}
+
+class FetchRequest implements Requester, TimeWaiter, Work {
+  readonly #exchange: Exchange
+  readonly #context: RequestContext
+  readonly #session: FetchSession | undefined
+  readonly #incremental: boolean
+  readonly #bytesMin: number
+  readonly #bytesMax: number
+  #waitMs: number
+  /** Whether the isolation level is read_committed, which excludes aborted and open transactions. */
+  readonly #committedOnly: boolean
+  /** The client's rack; '' if follower reads are disabled or the request names no rack. */
+  readonly #rack: string
+  readonly #parts: Part[]
+  /** The number of outstanding partition replies or file reads, plus one while they are being started. */
+  #open = 1
+  #phase: 'plan' | 'watch' | 'read' = 'plan'
+  #timer: TimerId | undefined
+  /**
+   * The indexes in `#parts` of the partitions that moved to another thread while this fetch waited for their records.
+   */
+  #moved: number[] = []
+  /**
+   * The number of partitions with an error, a diverging epoch or a redirect, which call for an immediate response, and
+   * the number of bytes available in the others. Both are running totals, because they are checked after every reply.
+   */
+  #updatedParts = 0
+  #plannedBytes = 0
+  /** The number of bytes copied so far from the partitions' in-memory records. */
+  #copiedBytes = 0
+  /** The size of the response that is not assigned to a partition yet. */
+  #bytesLeft = 0
+  /** The first partition with data. It gets at least one batch, however large. */
+  #first: Part | undefined
+  #hasRecords = false
+  /** When the first read found nothing for the client. */
+  #skippingSince: number | undefined
+
+  constructor (
+    exchange: Exchange,
+    request: Request,
+    context: RequestContext,
+    targets: readonly FetchTarget[],
+    session: FetchSession | undefined,
+    incremental: boolean
+  ) {
+    this.#exchange = exchange
+    exchange.work = this
+    this.#context = context
+    this.#session = session
+    this.#incremental = incremental
+    this.#bytesMin = request.minBytes
+    this.#bytesMax = Math.min(Math.max(0, request.maxBytes), responseBytesMax)
+    this.#waitMs = Math.min(Math.max(0, request.maxWaitMs), maxWaitMsMax)
+    this.#committedOnly = request.isolationLevel === 1
+    this.#rack = context.options.enableFollowerRead === true ? request.rackId : ''
+    this.#parts = targets.map(target => this.#part(target))
+    for (const part of this.#parts) this.#count(part)
+  }
+
+  #part (target: FetchTarget): Part {
+    const image = this.#context.metadata.find(target.topic, target.topicId)
+    const partition = openPartition(image, target.index)
+    const { session } = this.#exchange
+    const isInternal = partition === undefined && seemsEmpty(image, target.index)
+    if (isInternal) this.#context.noteInternalFetch(session, image!.name)
+    // An internal topic looks empty to clients whose subscription pattern may match it by accident, because an error
+    // would stop them. Java's patterns skip internal topics by default, so it fetches one only on purpose.
+    const isEmpty = isInternal && !session.isJava
+    let errorCode: ErrorCode = ErrorCode.NONE
+    if (isEmpty) errorCode = target.offset === 0 ? ErrorCode.NONE : ErrorCode.OFFSET_OUT_OF_RANGE
+    else if (partition === undefined) errorCode = noPartition(image, target.topic === '')
+    else if (partition.actor === noActor || session.thread?.isHere(partition.actor) === false) {
+      errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
+    }
+    return {
+      target,
+      actor: partition?.actor ?? noActor,
+      topicId: image?.id,
+      errorCode,
+      highWatermark: isEmpty ? 0 : -1,
+      lastStableOffset: isEmpty ? 0 : -1,
+      logStartOffset: isEmpty ? 0 : -1,
+      plan: null,
+      diverging: null,
+      readReplica: noNode,
+      hasUpdate: false,
+      plannedBytes: 0,
+      lease: undefined,
+      waiting: false,
+      correlation: 0,
+      beyond: -1,
+      passed: undefined,
+      marker: undefined
+    }
+  }
+
+  plan (): void {
+    for (let i = 0; i < this.#parts.length; i++) {
+      if (this.#parts[i]!.errorCode === ErrorCode.NONE) this.#ask(i, -1, planDeadlineMs)
+    }
+    this.#planned()
+  }
+
+  #ask (i: number, beyond: number, deadlineMs: number): void {
+    const part = this.#parts[i]!
+    if (part.actor === noActor) return
+    this.#open++
+    part.waiting = true
+    part.beyond = beyond
+    const bytesMax = Math.min(Math.max(0, part.target.bytesMax), this.#bytesMax)
+    const { offset, leaderEpoch, lastFetchedEpoch } = part.target
+    const replicaOk = this.#rack !== ''
+    // The reply may come before this call returns.
+    const correlation = this.#context.gateway.request(
+      this,
+      i,
+      part.actor,
+      {
+        kind: 'fetch',
+        offset,
+        bytesMax,
+        leaderEpoch,
+        beyond,
+        replicaOk,
+        lastFetchedEpoch,
+        committedOnly: this.#committedOnly,
+        passed: part.passed
+      },
+      0,
+      deadlineMs
+    )
+    part.correlation = correlation
+  }
+
+  handleResponse (i: number, reply: Reply): void {
+    const part = this.#parts[i]!
+    part.waiting = false
+    if (reply.kind === 'fetched') {
+      const { errorCode, highWatermark, lastStableOffset, logStartOffset, diverging } = reply as Fetched
+      part.errorCode = errorCode
+      part.highWatermark = highWatermark
+      part.lastStableOffset = lastStableOffset
+      part.logStartOffset = logStartOffset
+      part.diverging = diverging ?? null
+      part.readReplica = errorCode === ErrorCode.NONE && this.#rack !== '' ? this.#readReplica(part.target) : noNode
+      const plan = part.readReplica === noNode && part.diverging === null ? (reply as Fetched).plan : null
+      this.#dropCopy(part)
+      part.plan = plan
+      if (plan?.memory !== undefined) this.#copy(part, plan, plan.memory)
+    } else if ((reply as Undeliverable).reason === 'moved' && this.#phase === 'watch') {
+      // The partition is moving to another thread. Nothing is lost, so the watch is repeated there.
+      this.#open--
+      if (this.#moved.push(i) === 1) this.#context.gateway.onTimer(retryMs, { timeUp: () => this.#watchMoved() })
+      return
+    } else {
+      this.#dropCopy(part)
+      // This is the only error that consumers handle well: they look up the leader and retry.
+      part.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
+    }
+    this.#count(part)
+    if (this.#phase === 'watch') {
+      this.#open--
+      this.#watched(i)
+    } else if (this.#phase === 'read') {
+      this.#readOn(i)
+    } else {
+      this.#planned()
+    }
+  }
+
+  #readReplica ({ topic, topicId, index }: FetchTarget): NodeId {
+    const { metadata } = this.#context
+    const image = metadata.find(topic, topicId)
+    const partition = image?.partitions[index]
+    const nodeId = partition === undefined ? noNode : preferredReplica(partition, this.#rack, index, metadata)
+    const { session, startedAt } = this.#exchange
+    if (onListener(metadata.broker(nodeId), session.listener) === undefined) return noNode
+    return session.redirectedFetches.sends(`${image!.id}/${index}`, startedAt) ? nodeId : noNode
+  }
+
+  /**
+   * Copies the bytes that a partition lends from its memory, because they are valid only during this call. Bytes that
+   * do not fit into the response are not copied; they are also in the file.
+   */
+  #copy (part: Part, plan: NonNullable<Part['plan']>, memory: Uint8Array): void {
+    if (this.#copiedBytes === 0 || this.#copiedBytes + memory.length <= this.#bytesMax) {
+      part.lease = this.#context.reader.copy(memory)
+    }
+    if (part.lease === undefined) part.plan = { ...plan, memory: undefined }
+    else this.#copiedBytes += memory.length
+  }
+
+  #dropCopy (part: Part): void {
+    this.#copiedBytes -= part.lease?.bytes.length ?? 0
+    part.lease?.release()
+    part.lease = undefined
+  }
+
+  #planned (): void {
+    if (--this.#open > 0) return
+    if (this.#enough() || this.#waitMs === 0 || this.#parts.length === 0 || this.#exchange.session.connection.closed) {
+      this.#read()
+      return
+    }
+    this.#phase = 'watch'
+    this.#timer = this.#context.gateway.onTimer(this.#waitMs, this)
+    // A reply may end the watch phase during this loop, in which case the remaining partitions are skipped.
+    for (let i = 0; i < this.#parts.length && this.#phase === 'watch'; i++) this.#watch(i)
+  }
+
+  #watch (i: number): void {
+    this.#ask(i, this.#readableEnd(this.#parts[i]!), this.#waitMs + planDeadlineMs)
+  }
+
+  /** Returns the exclusive end of the offsets that the client may read from this partition. */
+  #readableEnd ({ highWatermark, lastStableOffset }: Part): number {
+    return this.#committedOnly ? lastStableOffset : highWatermark
+  }
+
+  #watchMoved (): void {
+    const moved = this.#moved
+    this.#moved = []
+    for (let n = 0; n < moved.length && this.#phase === 'watch'; n++) this.#watch(moved[n]!)
+  }
+
+  #watched (i: number): void {
+    if (this.#enough()) {
+      this.#stopWatching()
+      this.#read()
+    } else if (this.#readableEnd(this.#parts[i]!) > this.#parts[i]!.beyond) {
+      this.#watch(i)
+    }
+    // Otherwise there is nothing new: the partition had too many waiting fetches and replied immediately. Asking again
+    // would spin until the timeout.
+  }
+
+  /** Ends the wait after the timeout or a disconnect. A cancelled timer may still fire, so late calls are ignored. */
+  timeUp (): void {
+    if (this.#phase !== 'watch') return
+    this.#stopWatching()
+    this.#read()
+  }
+
+  abandoned (): void {
+    this.timeUp()
+  }
+
+  polled (): Polled {
+    return { topics: this.#parts.map(({ target }) => ({ name: target.topic, topicId: target.topicId })) }
+  }
+
+  interrupt (): void {
+    this.#waitMs = 0
+    this.timeUp()
+  }
+
+  #stopWatching (): void {
+    // Set the phase first, because forgetting a request can cause other replies to be handled synchronously.
+    this.#phase = 'read'
+    if (this.#timer !== undefined) this.#context.gateway.cancelTimer(this.#timer)
+    for (const part of this.#parts) {
+      if (!part.waiting) continue
+      part.waiting = false
+      this.#context.gateway.forget(part.correlation)
+      this.#context.gateway.tell<Unwatch>(part.actor, {
+        kind: 'unwatch',
+        replyTo: this.#context.gateway.self,
+        correlation: part.correlation
+      })
+    }
+    this.#open = 0
+  }
+
+  /** Whether to respond now: a part has an error, a diverging epoch or a redirect, or `minBytes` is reached. */
+  #enough (): boolean {
+    return this.#updatedParts > 0 || this.#plannedBytes >= this.#bytesMin
+  }
+
+  /** Updates the request's totals after a part has changed. */
+  #count (part: Part): void {
+    const { errorCode, plan, diverging, readReplica, target } = part
+    const hasUpdate = errorCode !== ErrorCode.NONE || readReplica !== noNode || diverging !== null
+    let bytes = 0
+    if (!hasUpdate && plan !== null) {
+      bytes = Math.max(0, plan.continues ? this.#bytesMin : Math.min(plan.bytes, target.bytesMax))
+    }
+    this.#updatedParts += Number(hasUpdate) - Number(part.hasUpdate)
+    this.#plannedBytes += bytes - part.plannedBytes
+    part.hasUpdate = hasUpdate
+    part.plannedBytes = bytes
+  }
+
+  #read (): void {
+    this.#phase = 'read'
+    // The extra count is held until all reads have started.
+    this.#open = 1
+    if (this.#exchange.session.connection.closed) {
+      for (const part of this.#parts) this.#dropCopy(part)
+      return
+    }
+    this.#bytesLeft = this.#bytesMax
+    for (let i = 0; i < this.#parts.length; i++) this.#readPart(i)
+    this.#settle()
+  }
+
+  #readPart (i: number): void {
+    const part = this.#parts[i]!
+    const { plan } = part
+    if (plan === null || part.errorCode !== ErrorCode.NONE) return
+    const isFiller = plan.fillerTerm !== undefined
+    const isFirst = isFiller || (this.#first ??= part) === part
+    const bytes = Math.max(0, Math.min(plan.bytes, part.target.bytesMax, this.#bytesLeft))
+    if (part.lease !== undefined) {
+      if (!isFirst && part.lease.bytes.length > bytes) return this.#dropCopy(part)
+      this.#bytesLeft -= part.lease.bytes.length
+      this.#hasRecords = true
+      return
+    }
+    if (!isFirst && bytes === 0) return
+    this.#open++
+    this.#bytesLeft -= bytes
+    const reader: FetchReader = this.#context.reader
+    const method = this.#exchange.session.connection.sendsFiles ? 'readOrLend' : 'read'
+    const directory = this.#context.options.partitionDirectory(part.topicId!, part.target.index)
+    reader[method](directory, plan, bytes, isFirst, (error, lease, position = 0) => {
+      // Some callers would take an empty response for the end.
+      if (position < 0) return this.#planAgain(i, bytes, retryMs)
+      if (lease?.passed !== undefined) return this.#skip(i, lease, bytes)
+      part.lease = lease
+      if (lease !== undefined) this.#hasRecords = true
+      if (error !== undefined) part.errorCode = ErrorCode.KAFKA_STORAGE_ERROR
+      this.#settle()
+    })
+  }
+
+  /** Asks for the next plan after a read that found nothing. The partition remembers the progress for later fetches. */
+  #skip (i: number, lease: NonNullable<Part['lease']>, assignedBytes: number): void {
+    const part = this.#parts[i]!
+    part.passed = lease.passed
+    if (lease.bytes.length > 0) part.marker = lease
+    // The plan and the read may both be synchronous, so the timer lets the thread serve others in between.
+    this.#planAgain(i, assignedBytes, 0)
+  }
+
+  #planAgain (i: number, assignedBytes: number, delayMs: number): void {
+    this.#context.gateway.onTimer(delayMs, {
+      timeUp: () => {
+        this.#bytesLeft += assignedBytes
+        this.#ask(i, -1, planDeadlineMs)
+        this.#settle()
+      }
+    })
+  }
+
+  #readOn (i: number): void {
+    const msMax = this.#hasRecords ? skipBesideRecordsMsMax : skipMsMax
+    const { now } = this.#context.gateway
+    const isOver = now - (this.#skippingSince ??= now) >= msMax || this.#exchange.session.connection.closed
+    if (isOver) this.#dropCopy(this.#parts[i]!)
+    else this.#readPart(i)
+    this.#settle()
+  }
+
+  #settle (): void {
+    if (--this.#open > 0) return
+    const topics: Array<{ name: string, topicId: string, partitions: PartitionResponse[] }> = []
+    let hints: LeaderHints | undefined
+    for (const part of this.#parts) {
+      const { target, errorCode, highWatermark, lastStableOffset, logStartOffset, diverging, readReplica } = part
+      const lease = part.lease ?? part.marker
+      const records = errorCode === ErrorCode.NONE && lease !== undefined ? lease.bytes : noBytes
+      if (errorCode !== ErrorCode.NONE) this.#context.countError(errorCode)
+      if (records.length > 0) {
+        this.#context.metrics.add(
+          part.plan?.memory === undefined ? metrics.fetchedFileBytes : metrics.fetchedMemoryBytes,
+          records.length
+        )
+        this.#context.options.topicMetrics?.of(part.topicId!).add(topicMetrics.fetchedBytes, records.length)
+      }
+      if (
+        this.#incremental && records.length === 0 && errorCode === ErrorCode.NONE && readReplica === noNode &&
+        diverging === null &&
+        highWatermark === target.sentHighWatermark && logStartOffset === target.sentLogStartOffset
+      ) continue
+      target.sentHighWatermark = errorCode === ErrorCode.NONE ? highWatermark : -1
+      target.sentLogStartOffset = logStartOffset
+      if (records.length > 0) this.#session?.rotate(target)
+      let topic = topics[topics.length - 1]
+      if (topic === undefined || topic.name !== target.topic || topic.topicId !== target.topicId) {
+        topics.push(topic = { name: target.topic, topicId: target.topicId, partitions: [] })
+      }
+      let currentLeader: PartitionResponse['currentLeader'] = null
+      if (errorCode !== ErrorCode.NONE && this.#exchange.session.takesHints) {
+        hints ??= new LeaderHints(this.#context, this.#exchange.session.listener)
+        currentLeader = hints.of(
+          errorCode,
+          this.#context.metadata.find(target.topic, target.topicId)?.partitions[target.index]
+        )
+      }
+      topic.partitions.push({
+        index: target.index,
+        errorCode,
+        highWatermark,
+        lastStableOffset,
+        logStartOffset,
+        divergingEpoch: diverging,
+        currentLeader,
+        // The list is empty because the broker filters out aborted records itself. Some clients drop the wrong ones.
+        abortedTransactions: this.#committedOnly ? none : null,
+        preferredReadReplica: readReplica,
+        // A range passes through the writer to the connection, as all large values do. Only its length is encoded.
+        records: records as Uint8Array
+      })
+    }
+    this.#context.countLatency(metrics.fetchSeconds, this.#exchange)
+    this.#exchange.respond(
+      { sessionId: this.#session?.id ?? 0, topics, nodeEndpoints: hints?.endpoints ?? none } satisfies Response
+    )
+  }
+
+  /** Called when the response has been sent or never will be. */
+  release (): void {
+    for (const part of this.#parts) part.lease?.release()
+    this.#exchange.session.fetchEnded()
+  }
+}

@@ -1,0 +1,158 @@
+/** ListOffsets, OffsetForLeaderEpoch, DeleteRecords and DescribeProducers: the offsets and producers of partitions. */
+import {
+  type EpochEnded,
+  type ListedOffset,
+  offsetQuery,
+  type ProducersDescribed,
+  type RecordsDeleted
+} from '../../../../actors/partition/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { deleteRecords } from '../../../../protocol/apis/delete-records.ts'
+import type { describeProducers } from '../../../../protocol/apis/describe-producers.ts'
+import type { listOffsets } from '../../../../protocol/apis/list-offsets.ts'
+import type { offsetForLeaderEpoch } from '../../../../protocol/apis/offset-for-leader-epoch.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { askPartitions } from '../ask-partitions.ts'
+
+/**
+ * The first ListOffsets version that supports each special timestamp. -6 queries the first record that still has to be
+ * tiered, of which RingMQ never has any.
+ */
+const firstVersion: Readonly<Record<number, number>> = {
+  [offsetQuery.latest]: 0,
+  [offsetQuery.earliest]: 0,
+  [offsetQuery.maxTimestamp]: 7,
+  [offsetQuery.earliestLocal]: 8,
+  [offsetQuery.latestTiered]: 9,
+  [-6]: 11
+}
+
+/** The special timestamps whose offset is 0 in a partition that never had records. */
+const boundaries: readonly number[] = [offsetQuery.latest, offsetQuery.earliest, offsetQuery.earliestLocal]
+
+/** Returns the offset of a timestamp, of the start or of the end in each partition. */
+export function handleListOffsets (
+  exchange: Exchange,
+  { topics, isolationLevel, confirmsLeader }: RequestOf<typeof listOffsets>,
+  context: RequestContext
+): boolean {
+  askPartitions(exchange, context, {
+    topics,
+    problem: ({ timestamp }) =>
+      timestamp >= 0 || exchange.version >= (firstVersion[timestamp] ?? Infinity)
+        ? ErrorCode.NONE
+        : ErrorCode.UNSUPPORTED_VERSION,
+    request: ({ timestamp, currentLeaderEpoch }) => ({
+      kind: 'list-offset',
+      timestamp: timestamp === -6 ? offsetQuery.latestTiered : timestamp,
+      leaderEpoch: currentLeaderEpoch,
+      committedOnly: isolationLevel === 1,
+      confirmsLeader
+    }),
+    emptyResult: ({ index }) => ({
+      index,
+      errorCode: ErrorCode.NONE as number,
+      timestamp: -1,
+      offset: -1,
+      leaderEpoch: -1
+    }),
+    ofEmpty: ({ timestamp }, result) => {
+      if (boundaries.includes(timestamp)) result.offset = 0
+    },
+    onReply: (reply, result, done) => {
+      const { errorCode, offset, leaderEpoch, plan } = reply as ListedOffset
+      // Before version 5, clients give up on OFFSET_NOT_AVAILABLE, so they get another error on which they retry.
+      result.errorCode = errorCode === ErrorCode.OFFSET_NOT_AVAILABLE && exchange.version < 5
+        ? ErrorCode.LEADER_NOT_AVAILABLE
+        : errorCode
+      result.leaderEpoch = leaderEpoch
+      result.offset = offset
+      if (plan === null) return done()
+      context.reader.findTimestamp(plan, (error, found) => {
+        if (error !== undefined) result.errorCode = ErrorCode.KAFKA_STORAGE_ERROR
+        if (found !== undefined) {
+          result.offset = found.offset
+          result.timestamp = found.timestamp
+          result.leaderEpoch = found.leaderEpoch
+        }
+        done()
+      })
+    }
+  })
+  return true
+}
+
+/** Returns the end offset of a leader epoch, by which a consumer detects that the log was truncated. */
+export function handleOffsetForLeaderEpoch (
+  exchange: Exchange,
+  { topics }: RequestOf<typeof offsetForLeaderEpoch>,
+  context: RequestContext
+): boolean {
+  askPartitions(exchange, context, {
+    topics,
+    request: ({ leaderEpoch, currentLeaderEpoch }) => ({ kind: 'epoch-end', leaderEpoch, currentLeaderEpoch }),
+    emptyResult: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, leaderEpoch: -1, endOffset: -1 }),
+    onReply: (reply, result, done) => {
+      const { errorCode, leaderEpoch, endOffset } = reply as EpochEnded
+      Object.assign(result, { errorCode, leaderEpoch, endOffset })
+      done()
+    }
+  })
+  return true
+}
+
+/** Returns the idempotent producers that each partition remembers, and their open transactions. */
+export function handleDescribeProducers (
+  exchange: Exchange,
+  request: RequestOf<typeof describeProducers>,
+  context: RequestContext
+): boolean {
+  type PartitionResult = ResponseOf<typeof describeProducers>['topics'][number]['partitions'][number]
+  askPartitions(exchange, context, {
+    topics: request.topics.map(({ name, partitionIndexes }) => ({
+      name,
+      partitions: partitionIndexes.map(index => ({ index }))
+    })),
+    request: () => ({ kind: 'describe-producers' }),
+    emptyResult: ({ index }): { -readonly [K in keyof PartitionResult]: PartitionResult[K] } => ({
+      index,
+      errorCode: ErrorCode.NONE,
+      activeProducers: []
+    }),
+    // Kafka's tool looks for hanging transactions in all topics, so internal topics must not fail.
+    ofEmpty: () => {},
+    onReply: (reply, result, done) => {
+      const { errorCode, producers } = reply as ProducersDescribed
+      result.errorCode = errorCode
+      result.activeProducers = producers.map(({ transactionStart, coordinatorTerm, ...producer }) => ({
+        ...producer,
+        coordinatorEpoch: coordinatorTerm,
+        currentTxnStartOffset: transactionStart
+      }))
+      done()
+    }
+  })
+  return true
+}
+
+/** Deletes the records below an offset. */
+export function handleDeleteRecords (
+  exchange: Exchange,
+  { topics }: RequestOf<typeof deleteRecords>,
+  context: RequestContext
+): boolean {
+  askPartitions(exchange, context, {
+    topics,
+    request: ({ offset }) => ({ kind: 'delete-records', offset }),
+    emptyResult: ({ index }) => ({ index, errorCode: ErrorCode.NONE as number, lowWatermark: -1 }),
+    onReply: (reply, result, done) => {
+      const { errorCode, logStartOffset } = reply as RecordsDeleted
+      result.errorCode = errorCode
+      result.lowWatermark = logStartOffset
+      done()
+    }
+  })
+  return true
+}

@@ -1,0 +1,79 @@
+/** OrderedRelease: passes each step to the controller, to a partition or to the group coordinators. */
+import { noActor, type SlotsReleased, type TopicImage } from '../../../../actors/controller/messages.ts'
+import type { GroupsListed } from '../../../../actors/groups/messages.ts'
+import type { SlotsFenced } from '../../../../actors/partition/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { groupsTopic, isInternal } from '../../../../domain/internal-topics.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import { type orderedRelease, ReleaseStep } from '../../../../protocol/apis/ordered-release.ts'
+import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { Exchange } from '../../session.ts'
+import { askController } from '../ask-controller.ts'
+import { askOne } from '../ask-one.ts'
+import { askSeveral } from '../ask-several.ts'
+
+type Request = RequestOf<typeof orderedRelease>
+type Response = ResponseOf<typeof orderedRelease>
+
+const deadlineMs = 15_000
+
+export function handleOrderedRelease (exchange: Exchange, request: Request, context: RequestContext): boolean {
+  const { name, topicId, step, generation, oldProducersStopped } = request
+  const topic = context.metadata.find(name, topicId)
+  if (topic === undefined || isInternal(topic)) exchange.respond({ errorCode: noPartition(topic, name === '') })
+  else if (step === ReleaseStep.fence) fence(exchange, request, topic, context)
+  else if (step === ReleaseStep.groups) listGroups(exchange, context)
+  else if (step === ReleaseStep.begin || step === ReleaseStep.finish) {
+    const what = step === ReleaseStep.begin ? { oldProducersStopped } : { finishes: generation }
+    askController<SlotsReleased, Response>(
+      exchange,
+      context,
+      { kind: 'release-slots', topicId: topic.id, ...what },
+      deadlineMs,
+      (errorCode, errorMessage) => ({ errorCode, errorMessage }),
+      reply => reply
+    )
+  } else exchange.respond({ errorCode: ErrorCode.INVALID_REQUEST, errorMessage: `there is no step ${step}` })
+  return true
+}
+
+function fence (
+  exchange: Exchange,
+  { generation, partition }: Request,
+  topic: TopicImage,
+  context: RequestContext
+): void {
+  const target = openPartition(topic, partition)
+  // A fence above the topic's generation would shut out all ordered producers. This thread may just be behind.
+  if (target === undefined || target.actor === noActor || generation > (topic.slotRelease?.generation ?? 0)) {
+    return exchange.respond({ errorCode: ErrorCode.NOT_LEADER_OR_FOLLOWER })
+  }
+  askOne<SlotsFenced, Response>(
+    exchange,
+    context,
+    target.actor,
+    { kind: 'fence-slots', generation },
+    deadlineMs,
+    errorCode => ({ errorCode }),
+    reply => reply
+  )
+}
+
+function listGroups (exchange: Exchange, context: RequestContext): void {
+  const { metadata } = context
+  const partitions = metadata.byName(groupsTopic.name)?.partitions ?? []
+  const led = partitions.flatMap(({ leader, actor }, index) =>
+    leader === metadata.cluster.self && actor !== noActor ? [{ index, target: actor }] : []
+  )
+  const requests = led.map(({ target }) => ({ target, body: { kind: 'list-groups', states: [], types: [] } as const }))
+  askSeveral(exchange, context, requests, deadlineMs, (replies): Response => {
+    if (replies.some(({ kind }) => kind === 'undeliverable')) return { errorCode: ErrorCode.COORDINATOR_NOT_AVAILABLE }
+    return {
+      errorCode: ErrorCode.NONE,
+      partitions: partitions.length,
+      coordinated: led.map(({ index }) => index),
+      groups: replies.flatMap(reply => (reply as GroupsListed).groups.map(({ groupId }) => groupId))
+    }
+  })
+}

@@ -1,0 +1,136 @@
+/**
+ * The APIs for ordered messages. Each message group hashes to a slot, and each slot is assigned to a partition.
+ * OrderedSlots returns these assignments, and OrderedProduce lets the broker route each group's batch.
+ */
+import type { SlotsAssigned, TopicImage } from '../../../../actors/controller/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { isInternal } from '../../../../domain/internal-topics.ts'
+import { allSlots, isPinned, settledSlots, slotCount, slotOf, slotPartition } from '../../../../domain/message-slots.ts'
+import { metrics } from '../../../../base/metrics/metrics.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { orderedProduce } from '../../../../protocol/apis/ordered-produce.ts'
+import type { orderedSlots } from '../../../../protocol/apis/ordered-slots.ts'
+import { noPartition } from '../../../gateway/metadata-cache.ts'
+import type { ActorRequest } from '../../../gateway/actor-request.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { askController } from '../ask-controller.ts'
+import { askSeveral } from '../ask-several.ts'
+import { handleProduce } from './produce.ts'
+
+const deadlineMs = 15_000
+/** The generation in the request of a client that names none in its batches. */
+const noGeneration = -1
+
+/**
+ * Whether this thread's metadata may be sent to a client, however old it is. Either the slots are pinned, or the client
+ * learns their generation, which the partitions check.
+ */
+const canServe = (topic: TopicImage, generationMin: number): boolean =>
+  generationMin < 0
+    ? topic.slots === undefined || isPinned(topic)
+    : (topic.slotRelease?.generation ?? 0) >= generationMin
+
+/** Returns -1 for each slot that the controller must be asked for. */
+function partitionsOf (topic: TopicImage, slots: readonly number[], generationMin = noGeneration): number[] {
+  const table = canServe(topic, generationMin) ? settledSlots(topic) : undefined
+  return slots.map(slot => slotPartition(table, slot))
+}
+
+export function handleOrderedSlots (
+  exchange: Exchange,
+  { name, topicId, slots, generationMin }: RequestOf<typeof orderedSlots>,
+  context: RequestContext
+): boolean {
+  const topic = context.metadata.find(name, topicId)
+  if (topic === undefined || isInternal(topic)) exchange.respond({ errorCode: noPartition(topic, name === '') })
+  else if (slots.length > slotCount || slots.some(slot => slot < 0 || slot >= slotCount)) {
+    exchange.respond({ errorCode: ErrorCode.INVALID_REQUEST })
+  } else {
+    const partitions = slots.length === 0
+      ? allSlots().map(slot => slotPartition(topic.slots, slot))
+      : partitionsOf(topic, slots, generationMin)
+    if (slots.length === 0 ? canServe(topic, generationMin) : !partitions.includes(-1)) {
+      exchange.respond({ errorCode: ErrorCode.NONE, partitions, generation: topic.slotRelease?.generation ?? 0 })
+    } else {
+      askController<SlotsAssigned, object>(
+        exchange,
+        context,
+        { kind: 'assign-slots', topicId: topic.id, slots, namesGeneration: generationMin >= 0 },
+        deadlineMs,
+        (errorCode, errorMessage) => counted({ errorCode, errorMessage, partitions: [] }, context),
+        ({ errorCode, errorMessage, partitions, generation = 0 }) =>
+          counted({ errorCode, errorMessage, partitions, generation }, context)
+      )
+    }
+  }
+  return true
+}
+
+function counted (result: ResponseOf<typeof orderedSlots>, context: RequestContext): ResponseOf<typeof orderedSlots> {
+  if (result.errorCode !== ErrorCode.NONE) context.metrics.add(metrics.orderedRoutingFailures, 1)
+  return result
+}
+
+export function handleOrderedProduce (
+  exchange: Exchange,
+  { timeoutMs, topics }: RequestOf<typeof orderedProduce>,
+  context: RequestContext
+): boolean {
+  const routed = topics.map(({ name, topicId, groups }) => {
+    const topic = context.metadata.find(name, topicId)
+    const slots = groups.map(({ messageGroup }) => slotOf(messageGroup))
+    return {
+      name,
+      topicId,
+      topic,
+      slots,
+      partitions: topic === undefined ? slots.map(() => -1) : partitionsOf(topic, slots)
+    }
+  })
+  const requests = routed.flatMap(({ topic, slots, partitions }): ActorRequest[] =>
+    topic === undefined || isInternal(topic) || !partitions.includes(-1)
+      ? []
+      : [{ kind: 'assign-slots', topicId: topic.id, slots }]
+  )
+  if (requests.length === 0) {
+    return handleProduce(exchange, {
+      transactionalId: null,
+      countsDuplicates: false,
+      acks: -1,
+      timeoutMs,
+      topics: routed.map(({ name, topicId, partitions }, i) => ({
+        name,
+        topicId,
+        partitions: partitions.map((index, j) => ({ index, records: topics[i]!.groups[j]!.records }))
+      }))
+    }, context)
+  }
+  // The batches are valid only during this turn, so the client must resend them once the slots are assigned.
+  askSeveral(
+    exchange,
+    context,
+    requests.map(body => ({ target: context.gateway.controller, body })),
+    deadlineMs,
+    replies => {
+      const rejection = replies.map(reply => reply as Partial<SlotsAssigned>).find(({ errorCode }) =>
+        errorCode !== ErrorCode.NONE
+      )
+      if (rejection !== undefined) context.metrics.add(metrics.orderedRoutingFailures, 1)
+      const problem = rejection === undefined
+        ? {
+          errorCode: ErrorCode.LEADER_NOT_AVAILABLE,
+          errorMessage: 'the message group was just assigned a partition: retry the request'
+        }
+        : { errorCode: rejection.errorCode ?? ErrorCode.NOT_CONTROLLER, errorMessage: rejection.errorMessage ?? null }
+      return {
+        topics: routed.map(({ name, topicId, partitions }) => ({
+          name,
+          topicId,
+          partitions: partitions.map(index => ({ index, baseOffset: -1, ...problem }))
+        }))
+      }
+    }
+  )
+  return true
+}

@@ -1,0 +1,301 @@
+/** Produce, DelayedProduce and HalfPrepare: passes each batch to its partition and responds when all have replied. */
+import { noActor, type TopicImage } from '../../../../actors/controller/messages.ts'
+import type { Append, Appended } from '../../../../actors/partition/messages.ts'
+import { AppendProblem, appendErrorCode, appendProblemText } from '../../../../domain/append-problem.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { pendingLevel } from '../../../../domain/pending-level.ts'
+import { metrics } from '../../../../base/metrics/metrics.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { delayedProduce } from '../../../../protocol/apis/delayed-produce.ts'
+import type { halfPrepare } from '../../../../protocol/apis/half-prepare.ts'
+import type { produce } from '../../../../protocol/apis/produce.ts'
+import { isRoutedBefore } from '../../../../domain/slot-generation.ts'
+import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
+import type { CreditWanted } from '../../../../runtime/credit.ts'
+import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { Requester } from '../../../gateway/requests-in-flight.ts'
+import { LeaderHints } from './leader-hints.ts'
+import { undeliverableCode } from '../undeliverable.ts'
+import { endsStreams } from '../transactions/streams-errors.ts'
+
+type Request = RequestOf<typeof produce>
+type Response = ResponseOf<typeof produce>
+type PartitionResponse = Response['topics'][number]['partitions'][number]
+type TopicRequest = Request['topics'][number]
+type Result = { -readonly [K in keyof PartitionResponse]: PartitionResponse[K] } & { badRecord?: number }
+/** Whether record headers turn the messages into delayed messages or half messages. */
+type HeaderUse = Required<Pick<Append, 'delays' | 'prepares'>>
+interface TopicResult {
+  readonly name: string
+  readonly topicId: string
+  readonly partitions: readonly Result[]
+}
+
+const ordinary: HeaderUse = { delays: false, prepares: false }
+const delayed: HeaderUse = { delays: true, prepares: false }
+const prepared: HeaderUse = { delays: false, prepares: true }
+
+/** From this Produce version on, a batch implicitly adds its partition to the transaction (KIP-890). */
+const joiningVersion = 12
+
+/** Maps a transaction error to one that a client of this version knows. */
+function errorFor (exchange: Exchange, errorCode: number): number {
+  const { version } = exchange
+  if (endsStreams(exchange, errorCode)) return ErrorCode.INVALID_PRODUCER_EPOCH
+  if (errorCode === ErrorCode.TRANSACTION_ABORTABLE && version < 11) return ErrorCode.INVALID_TXN_STATE
+  return errorCode === ErrorCode.CONCURRENT_TRANSACTIONS && version < joiningVersion
+    ? ErrorCode.NOT_ENOUGH_REPLICAS
+    : errorCode
+}
+
+/** The longest wait for a partition's reply. It also applies if the client's timeout is not positive. */
+const timeoutMsMax = 120_000
+
+/** @returns false if too much is in flight to the partitions; the request is then offered again later */
+export function handleProduce (exchange: Exchange, request: Request, context: RequestContext): boolean {
+  return start(new ProduceRequest(exchange, request, context, ordinary))
+}
+
+/** As {@link handleProduce} with `acks=all`. Delay headers take effect whatever the topic's settings. */
+export function handleDelayedProduce (
+  exchange: Exchange,
+  { timeoutMs, topics }: RequestOf<typeof delayedProduce>,
+  context: RequestContext
+): boolean {
+  return start(
+    new ProduceRequest(
+      exchange,
+      { transactionalId: null, acks: -1, timeoutMs, topics, countsDuplicates: false },
+      context,
+      delayed
+    )
+  )
+}
+
+/** As {@link handleDelayedProduce}, for half messages. */
+export function handleHalfPrepare (
+  exchange: Exchange,
+  { timeoutMs, topics }: RequestOf<typeof halfPrepare>,
+  context: RequestContext
+): boolean {
+  return start(
+    new ProduceRequest(
+      exchange,
+      { transactionalId: null, acks: -1, timeoutMs, topics, countsDuplicates: false },
+      context,
+      prepared
+    )
+  )
+}
+
+function start (produce: ProduceRequest): boolean {
+  if (!produce.admit()) return false
+  produce.dispatch()
+  return true
+}
+
+const none: readonly never[] = []
+
+/** Builds a topic's initial results with `map`, because V8 allocates 17 elements on the first `push` to an array. */
+function emptyTopicResult ({ name, topicId, partitions }: TopicRequest): TopicResult {
+  return { name, topicId, partitions: partitions.map(emptyResult) }
+}
+
+function emptyResult ({ index }: TopicRequest['partitions'][number]): Result {
+  return {
+    index,
+    errorCode: ErrorCode.NONE,
+    errorMessage: null,
+    baseOffset: -1,
+    logAppendTimeMs: -1,
+    logStartOffset: -1
+  }
+}
+
+/**
+ * Returns the codec into which this handler recompresses the topic's batches, or undefined to pass them on unchanged.
+ * Topics with delayed messages are not recompressed, because the partition would have to decompress each batch. For
+ * `uncompressed`, the partition decompresses batches itself, because they would outgrow the size that admission control
+ * has reserved for them.
+ */
+function compressionOf (topic: TopicImage | undefined): string | undefined {
+  const type = topic?.config['compression.type']
+  return type === 'producer' || type === 'uncompressed' || topic?.config['ringmq.delay'] === 'true' ? undefined : type
+}
+
+function describeProblem (problem: AppendProblem, badRecords: readonly number[], result: Result): void {
+  const message = appendProblemText(problem)
+  result.errorMessage = message
+  result.badRecord = badRecords[0] ?? -1
+  result.recordErrors = badRecords.map(batchIndex => ({ batchIndex, message }))
+}
+
+class ProduceRequest implements Requester {
+  readonly #exchange: Exchange
+  readonly #request: Request
+  readonly #context: RequestContext
+  readonly #use: HeaderUse
+  /** The topics of the response. Each partition's result is filled in when its reply comes. */
+  #topics: readonly TopicResult[] = none
+  /** The same results as a flat list, in request order. */
+  #results: readonly Result[] = none
+  /** The number of outstanding replies, plus one while requests are being sent. */
+  #open = 1
+
+  constructor (exchange: Exchange, request: Request, context: RequestContext, use: HeaderUse) {
+    this.#exchange = exchange
+    this.#request = request
+    this.#context = context
+    this.#use = use
+  }
+
+  /**
+   * Reserves in-flight capacity at all partitions of the request, or at none. Returns false if the request must wait.
+   */
+  admit (): boolean {
+    const context = this.#context
+    const { topics } = this.#request
+    if (topics.length === 1 && topics[0]!.partitions.length === 1) {
+      const topic = topics[0]!
+      const { index, records } = topic.partitions[0]!
+      const target = openPartition(context.metadata.find(topic.name, topic.topicId), index)
+      return target === undefined || target.actor === noActor || records === null ||
+        context.gateway.admit(target.actor, records.length, this.#exchange.session)
+    }
+    const wanted: CreditWanted[] = []
+    for (const topic of topics) {
+      const image = context.metadata.find(topic.name, topic.topicId)
+      for (const { index, records } of topic.partitions) {
+        const target = openPartition(image, index)
+        if (target !== undefined && target.actor !== noActor && records !== null) {
+          wanted.push({ target: target.actor, bytes: records.length })
+        }
+      }
+    }
+    return context.gateway.admitAll(wanted, this.#exchange.session)
+  }
+
+  dispatch (): void {
+    const { acks, timeoutMs, transactionalId } = this.#request
+    const deadlineMs = Math.min(timeoutMs > 0 ? timeoutMs : timeoutMsMax, timeoutMsMax)
+    const { delays, prepares } = this.#use
+    const isOwn = delays || prepares
+    const problem = isOwn && this.#context.metadata.cluster.featureLevel < pendingLevel
+      ? AppendProblem.featureLevel
+      : AppendProblem.none
+    let rejection = problem === AppendProblem.none ? ErrorCode.NONE : appendErrorCode(problem)
+    if (acks < -1 || acks > 1) rejection = ErrorCode.INVALID_REQUIRED_ACKS
+    else if (!this.#exchange.api.serves(this.#exchange.version)) rejection = ErrorCode.UNSUPPORTED_VERSION
+    // Without `transaction`, the partition rejects transactional batches.
+    const transaction = transactionalId === null || !this.#context.gateway.transactions.isKnown
+      ? undefined
+      : { id: transactionalId, adds: this.#exchange.version >= joiningVersion }
+    const { thread } = this.#exchange.session
+    const topics = this.#topics = this.#request.topics.map(emptyTopicResult)
+    const results = this.#results = topics.length === 1
+      ? topics[0]!.partitions
+      : topics.flatMap(({ partitions }) => partitions)
+    let part = -1
+    for (const topic of this.#request.topics) {
+      const image = this.#context.metadata.find(topic.name, topic.topicId)
+      const compression = isOwn ? undefined : compressionOf(image)
+      for (const { index, records } of topic.partitions) {
+        const result = results[++part]!
+        const target = openPartition(image, index)
+        if (target === undefined || target.actor === noActor) {
+          result.errorCode = target === undefined
+            ? noPartition(image, isOwn ? topic.name === '' : this.#exchange.version >= 13)
+            : ErrorCode.NOT_LEADER_OR_FOLLOWER
+        } else if (records === null) {
+          result.errorCode = ErrorCode.INVALID_RECORD
+        } else if (rejection !== ErrorCode.NONE || thread?.isHere(target.actor) === false) {
+          this.#context.gateway.release(target.actor, records.length)
+          result.errorCode = rejection === ErrorCode.NONE ? ErrorCode.NOT_LEADER_OR_FOLLOWER : rejection
+          if (problem !== AppendProblem.none) describeProblem(problem, none, result)
+        } else {
+          this.#open++
+          const finished = image!.slotRelease?.finished ?? 0
+          // A replica that was built after retention had removed the fence must write it again.
+          if (finished > 0 && isRoutedBefore(records, finished)) {
+            this.#context.gateway.call(
+              target.actor,
+              { kind: 'fence-slots', generation: finished },
+              deadlineMs,
+              () => {}
+            )
+          }
+          const stored = compression === undefined
+            ? records
+            : this.#context.options.compress?.(records, compression) ?? records
+          const append = {
+            kind: 'append' as const,
+            replyTo: 0,
+            correlation: 0,
+            acks,
+            records: stored,
+            delays,
+            prepares,
+            transaction
+          }
+          this.#context.gateway.request(this, part, target.actor, append, records.length, deadlineMs)
+        }
+      }
+    }
+    this.#settle()
+  }
+
+  handleResponse (part: number, reply: Reply): void {
+    const result = this.#results[part]!
+    if (reply.kind === 'appended') {
+      const appended = reply as Appended
+      result.errorCode = errorFor(this.#exchange, appended.errorCode)
+      result.baseOffset = appended.baseOffset
+      result.logAppendTimeMs = appended.logAppendTimeMs
+      result.logStartOffset = appended.logStartOffset
+      if (this.#request.countsDuplicates) result.duplicateCount = appended.duplicateCount ?? 0
+      if (appended.problem) describeProblem(appended.problem, appended.badRecords ?? none, result)
+    } else {
+      result.errorCode = undeliverableCode(reply as Undeliverable)
+    }
+    this.#settle()
+  }
+
+  #settle (): void {
+    if (--this.#open > 0) return
+    let failed = false
+    for (const { errorCode } of this.#results) {
+      if (errorCode === ErrorCode.NONE) continue
+      failed = true
+      this.#context.countError(errorCode)
+    }
+    this.#context.countLatency(metrics.produceSeconds, this.#exchange)
+    if (this.#request.acks === 0) {
+      // With acks=0 there is no response, so closing the connection is the only way to signal an error.
+      this.#exchange.pass()
+      if (failed) this.#exchange.session.end('a batch with acks=0 was rejected')
+      return
+    }
+    this.#exchange.respond(
+      (failed && this.#exchange.session.takesHints ? this.#withHints() : { topics: this.#topics }) satisfies Response
+    )
+  }
+
+  /** Returns the response with leader hints for the partitions that are led elsewhere. */
+  #withHints (): Response {
+    const { metadata } = this.#context
+    const hints = new LeaderHints(this.#context, this.#exchange.session.listener)
+    const topics = this.#topics.map(topic => ({
+      ...topic,
+      partitions: topic.partitions.map(partition => ({
+        ...partition,
+        currentLeader: hints.of(
+          partition.errorCode,
+          metadata.find(topic.name, topic.topicId)?.partitions[partition.index]
+        )
+      }))
+    }))
+    return { topics, nodeEndpoints: hints.endpoints }
+  }
+}

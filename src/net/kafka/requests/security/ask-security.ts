@@ -1,0 +1,114 @@
+/** The common steps of the handlers for users, ACLs and quotas: reading current tables, and audited changes. */
+import type { Outcome, SecurityAltered, SecurityResult } from '../../../../actors/controller/messages.ts'
+import { aclText, resourceText } from '../../../../domain/acl.ts'
+import { ErrorCode, errorName } from '../../../../domain/error-code.ts'
+import { encodeInPlace } from '../../../../base/encoding/msgpack.ts'
+import type { Change } from '../../../../security/audit.ts'
+import type { SecurityEdit } from '../../../../security/edit.ts'
+import { entityText } from '../../../../security/quota.ts'
+import { securityLimits } from '../../../../security/tables.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { Exchange } from '../../session.ts'
+import { askController, controllerDeadlineMs } from '../ask-controller.ts'
+import { callForClient } from '../ask-one.ts'
+
+export interface Rejected {
+  readonly errorCode: number
+  readonly errorMessage: string
+}
+
+export const rejected = (errorCode: number, errorMessage: string): Rejected => ({ errorCode, errorMessage })
+export const invalid = (errorMessage: string): Rejected => rejected(ErrorCode.INVALID_REQUEST, errorMessage)
+
+// These messages are short, because a response repeats them for each element of the request.
+export const securityOff = rejected(ErrorCode.SECURITY_DISABLED, 'security.mode is off')
+export const tooLarge = rejected(ErrorCode.POLICY_VIOLATION, 'split the request')
+
+/** These APIs have no timeout of their own. */
+const alterMs = 10_000
+const readMs = 3000
+/** A certificate's subject can be very long, and every record repeats its author. */
+const authorLengthMax = 256
+
+/**
+ * Responds from this thread's tables, once they have every change that any broker has acknowledged. If the controller
+ * cannot confirm that, the tables are used as they are.
+ */
+export function respondWhenCurrent (exchange: Exchange, context: RequestContext, response: () => unknown): void {
+  const respond = (): void => exchange.respond(response())
+  exchange.session.holdForLargeResponse()
+  callForClient(exchange, context, context.gateway.controller, { kind: 'read-metadata', timeoutMs: 0 }, readMs, respond)
+}
+
+export interface Alteration<Item> {
+  readonly items: readonly Item[]
+  /** Validates an element of the request, and converts it. */
+  readonly editOf: (item: Item) => SecurityEdit | Rejected
+  readonly validateOnly?: boolean
+  /** Builds the response from one result for each item. */
+  readonly response: (results: readonly SecurityResult[]) => unknown
+}
+
+/** Sends the valid elements of a request to the controller, and completes the exchange. */
+export function alterSecurity<Item> (
+  exchange: Exchange,
+  context: RequestContext,
+  { items, editOf, validateOnly = false, response }: Alteration<Item>
+): void {
+  const rejectAll = (rejection: Rejected): void => exchange.respond(response(items.map(() => rejection)))
+  if (context.gateway.security === undefined) return rejectAll(securityOff)
+  if (items.length > securityLimits.requestEntries) return rejectAll(tooLarge)
+  const parts = items.map(editOf)
+  const edits = parts.filter(part => 'kind' in part)
+  if (edits.length === 0) return exchange.respond(response(parts as Rejected[]))
+  if (edits.reduce((sum, edit) => sum + encodeInPlace(edit).length, 0) > securityLimits.requestBytes) {
+    return rejectAll(tooLarge)
+  }
+  const { caller } = exchange.session
+  const author = caller.principal.slice(0, authorLengthMax)
+  const conclude = ({ results, ...whole }: Outcome & Pick<SecurityAltered, 'results'>): unknown => {
+    let next = 0
+    return response(parts.map(part => {
+      if (!('kind' in part)) return part
+      const result = results[next++] ?? whole
+      const failure = result.errorCode === ErrorCode.NONE ? undefined : errorName(result.errorCode)
+      for (const change of validateOnly ? [] : changesOf(part, result)) {
+        context.gateway.audit.change(caller, { api: exchange.api.name, ...change, failure })
+      }
+      return result
+    }))
+  }
+  exchange.session.holdForLargeResponse()
+  exchange.outlivesClient = true
+  askController(
+    exchange,
+    context,
+    { kind: 'alter-security', author, edits, validateOnly },
+    controllerDeadlineMs(alterMs),
+    (errorCode, errorMessage) => conclude({ errorCode, errorMessage, results: [] }),
+    (reply: SecurityAltered) => conclude(reply)
+  )
+}
+
+function changesOf (edit: SecurityEdit, result: SecurityResult): Array<Pick<Change, 'resource' | 'detail'>> {
+  switch (edit.kind) {
+    case 'create-acl':
+      return [{ resource: resourceText(edit.acl.resourceType, edit.acl.resourceName), detail: aclText(edit.acl) }]
+    case 'delete-acls':
+      // After a timeout, only the filter tells what may have been deleted.
+      return result.acls?.flatMap(acl => changesOf({ kind: 'create-acl', acl }, result)) ??
+        [{ resource: 'ACLs', detail: JSON.stringify(edit.filter) }]
+    case 'set-credential':
+      return [{
+        resource: `User:${edit.user}`,
+        detail: `set ${edit.mechanism}${edit.disconnect ? ', disconnect' : ''}`
+      }]
+    case 'remove-credential':
+      return [{ resource: `User:${edit.user}`, detail: `remove ${edit.mechanism}` }]
+    case 'alter-quota': {
+      const set = Object.entries(edit.set).map(([name, value]) => `set ${name}=${value}`)
+      const detail = [...set, ...edit.remove.map(name => `remove ${name}`)].join(', ')
+      return [{ resource: `Quota:${entityText(edit.entity)}`, detail }]
+    }
+  }
+}

@@ -1,0 +1,108 @@
+/** The APIs that list and close the connections of this broker, and read its recent audit entries. */
+import { clusterResource, resourceText, ResourceType } from '../../../../domain/acl.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { RequestOf } from '../../../../protocol/api.ts'
+import type { closeConnection } from '../../../../protocol/apis/close-connection.ts'
+import type { listAudit } from '../../../../protocol/apis/list-audit.ts'
+import type { listConnections } from '../../../../protocol/apis/list-connections.ts'
+import type { RequestBody } from '../../../../runtime/actor.ts'
+import {
+  type AuditListed,
+  busiestFirst,
+  type ClientsRequest,
+  type ConnectionClosed,
+  type ConnectionsListed
+} from '../../../gateway/client-reports.ts'
+import type { RequestContext } from '../../request-context.ts'
+import type { Exchange } from '../../session.ts'
+import { askSeveral } from '../ask-several.ts'
+
+const threadDeadlineMs = 5000
+const connectionsMax = 5000
+const linesMax = 1000
+
+const noResponse = { errorCode: ErrorCode.REQUEST_TIMED_OUT, errorMessage: 'a thread of the broker did not respond' }
+const notFound = {
+  errorCode: ErrorCode.RESOURCE_NOT_FOUND,
+  errorMessage: 'the connection has closed, or has moved to another thread; list the connections again'
+}
+
+const threadsOf = ({ options, gateway }: RequestContext) => options.security?.networkActors ?? [gateway.self]
+const bounded = (limit: number, limitMax: number): number => Math.max(0, Math.min(limit, limitMax))
+
+function askThreads<Reply> (
+  exchange: Exchange,
+  context: RequestContext,
+  body: RequestBody<ClientsRequest>,
+  fieldsOf: (replies: readonly Reply[]) => object
+): true {
+  exchange.session.holdForLargeResponse()
+  const requests = threadsOf(context).map(target => ({ target, body: { ...body } }))
+  askSeveral(
+    exchange,
+    context,
+    requests,
+    threadDeadlineMs,
+    replies =>
+      replies.some(({ kind }) => kind === 'undeliverable')
+        ? noResponse
+        : { errorCode: ErrorCode.NONE, ...fieldsOf(replies as readonly Reply[]) }
+  )
+  return true
+}
+
+export function handleListConnections (
+  exchange: Exchange,
+  request: RequestOf<typeof listConnections>,
+  context: RequestContext
+): boolean {
+  const limit = bounded(request.limit, connectionsMax)
+  const body = { kind: 'list-connections', search: request.search, limit } as const
+  return askThreads<ConnectionsListed>(exchange, context, body, replies => ({
+    total: replies.reduce((sum, { total }) => sum + total, 0),
+    connections: replies.flatMap(({ connections }, thread) => connections.map(row => ({ ...row, thread })))
+      .sort(busiestFirst).slice(0, limit)
+  }))
+}
+
+export function handleCloseConnection (
+  exchange: Exchange,
+  { thread, id }: RequestOf<typeof closeConnection>,
+  context: RequestContext
+): boolean {
+  const target = threadsOf(context)[thread]
+  if (target === undefined) {
+    exchange.respond(notFound)
+    return true
+  }
+  // The audit log needs the outcome even if the client closes its own connection.
+  exchange.outlivesClient = true
+  askSeveral(exchange, context, [{ target, body: { kind: 'close-connection', id } }], threadDeadlineMs, ([reply]) => {
+    if (reply!.kind === 'undeliverable') return noResponse
+    const { connection } = reply as ConnectionClosed
+    if (connection === undefined) return notFound
+    context.gateway.audit.change(exchange.session.caller, {
+      api: exchange.api.name,
+      resource: resourceText(ResourceType.Cluster, clusterResource),
+      detail: `disconnect ${connection.principal} at ${connection.address}`
+    })
+    return { errorCode: ErrorCode.NONE }
+  })
+  return true
+}
+
+export function handleListAudit (
+  exchange: Exchange,
+  { event, search, limit: wanted }: RequestOf<typeof listAudit>,
+  context: RequestContext
+): boolean {
+  if (context.gateway.rights === undefined) {
+    const errorMessage = 'security.mode is off on this broker, so it has no audit log'
+    exchange.respond({ errorCode: ErrorCode.SECURITY_DISABLED, errorMessage })
+    return true
+  }
+  const limit = bounded(wanted, linesMax)
+  return askThreads<AuditListed>(exchange, context, { kind: 'list-audit', event, search, limit }, replies => ({
+    lines: replies.flatMap(({ lines }) => lines).sort().reverse().slice(0, limit)
+  }))
+}

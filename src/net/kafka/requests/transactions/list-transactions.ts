@@ -1,0 +1,72 @@
+/** ListTransactions. A broker lists only the transactions that it coordinates, and clients ask every broker. */
+import type { TransactionsListed } from '../../../../actors/transactions/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { Pattern } from '../../../../base/text/pattern.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { listTransactions } from '../../../../protocol/apis/list-transactions.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { collectReplies } from '../ask-several.ts'
+
+type Response = ResponseOf<typeof listTransactions>
+
+/** A coordinator that has not replied within this time is considered gone. */
+const deadlineMs = 30_000
+/** The pause between two slices of matching ids against the pattern, in which the thread serves other requests. */
+const pauseMs = 1
+/** If matching all ids takes this many slices of work, the request fails with INVALID_REGULAR_EXPRESSION. */
+const slicesMax = 5000
+
+const states = ['Empty', 'Ongoing', 'PrepareCommit', 'PrepareAbort', 'CompleteCommit', 'CompleteAbort']
+
+export function handleListTransactions (
+  exchange: Exchange,
+  request: RequestOf<typeof listTransactions>,
+  context: RequestContext
+): boolean {
+  const { statesFilter, producerIdsFilter: producerIds, durationFilterMs: openForMs } = request
+  const source = request.transactionalIdPattern ?? ''
+  const pattern = source === '' ? undefined : Pattern.compile(source)
+  if (source !== '' && pattern === undefined) {
+    exchange.respond(invalidPattern)
+    return true
+  }
+  const unknownStates = statesFilter.filter(state => !states.includes(state))
+  const known = statesFilter.filter(state => states.includes(state))
+  // A filter with only unknown states matches nothing.
+  const isEmpty = known.length === 0 && unknownStates.length > 0
+  // A connection to a thread's own port gets an empty list too, or tools would show each transaction several times.
+  const targets = isEmpty || exchange.session.thread !== undefined ? [] : context.gateway.transactions.here()
+  const requests = targets.map(target => ({
+    target,
+    body: { kind: 'list-transactions', states: known, producerIds, openForMs } as const
+  }))
+  collectReplies(exchange, context, requests, deadlineMs, replies => {
+    const listed = replies.filter(reply => reply.kind !== 'undeliverable') as TransactionsListed[]
+    const errorCode = listed.length < replies.length ? ErrorCode.COORDINATOR_NOT_AVAILABLE : ErrorCode.NONE
+    const response = { errorCode, unknownStates, transactions: listed.flatMap(({ transactions }) => transactions) }
+    if (pattern === undefined) exchange.respond(response satisfies Response)
+    else respondWithMatches(exchange, context, pattern, response)
+  })
+  return true
+}
+
+const invalidPattern: Response = { errorCode: ErrorCode.INVALID_REGULAR_EXPRESSION, transactions: [] }
+
+/** Filters the response in slices, so that neither the pattern nor the number of ids can stall the thread. */
+function respondWithMatches (
+  exchange: Exchange,
+  { gateway }: RequestContext,
+  pattern: Pattern,
+  response: Response
+): void {
+  const matching = pattern.filter(response.transactions, ({ transactionalId }) => transactionalId)
+  let slices = 0
+  const timeUp = (): void => {
+    const { done, value } = matching.next()
+    if (done === true) exchange.respond({ ...response, transactions: value } satisfies Response)
+    else if (++slices === slicesMax || exchange.session.connection.closed) exchange.respond(invalidPattern)
+    else gateway.onTimer(pauseMs, { timeUp })
+  }
+  timeUp()
+}

@@ -1,0 +1,406 @@
+/**
+ * The transaction APIs. The handlers convert topic names to ids. The coordinator replies with the error codes of the
+ * newest protocol version, and the handlers map them to codes that the client's version knows.
+ */
+import { noActor, type ProducerIdAllocated, type TopicImage } from '../../../../actors/controller/messages.ts'
+import type {
+  DescribedTransaction,
+  EndTransaction,
+  Participants,
+  ProducerReady,
+  TransactionDecided,
+  TransactionJoined,
+  TransactionsDescribed
+} from '../../../../actors/transactions/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import { groupPartition } from '../../../../domain/group-partition.ts'
+import type { ActorId } from '../../../../base/ids.ts'
+import { groupsTopic, isClosed, isInternal } from '../../../../domain/internal-topics.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { addOffsetsToTxn } from '../../../../protocol/apis/add-offsets-to-txn.ts'
+import type { addPartitionsToTxn } from '../../../../protocol/apis/add-partitions-to-txn.ts'
+import type { describeTransactions } from '../../../../protocol/apis/describe-transactions.ts'
+import type { endTxn } from '../../../../protocol/apis/end-txn.ts'
+import type { initProducerId } from '../../../../protocol/apis/init-producer-id.ts'
+import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
+import type { ActorRequest } from '../../../gateway/actor-request.ts'
+import type { Exchange, Session } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { controllerDeadlineMs } from '../ask-controller.ts'
+import { askOne, callForClient } from '../ask-one.ts'
+import { type Addressed, askSeveral } from '../ask-several.ts'
+import { endsStreams } from './streams-errors.ts'
+import { undeliverableCode } from '../undeliverable.ts'
+
+/** A coordinator that has not replied within this time is considered gone. */
+const deadlineMs = 30_000
+/**
+ * How long the coordinator holds a request to add partitions while the previous transaction is still completing. If it
+ * were rejected, clients would have to retry, and some would give up.
+ */
+const waitMs = 2000
+const makeTopicMs = 5000
+/**
+ * A client closes a connection that it abandons, so the close arrives right behind a delayed request. A connection that
+ * stays open for this long, which allows for one retransmission, is still in use.
+ */
+const closeFollowsMs = 250
+/** The connections that have taken over a transactional id from a newer one, as those of a pool of producers do. */
+const pooled = new WeakSet<Session>()
+
+/** For each request, the first versions that know PRODUCER_FENCED and TRANSACTION_ABORTABLE. */
+const newErrors = {
+  initProducerId: { fenced: 4, abortable: Infinity },
+  addPartitionsToTxn: { fenced: 2, abortable: 5 },
+  addOffsetsToTxn: { fenced: 2, abortable: 4 },
+  endTxn: { fenced: 2, abortable: 4 }
+} as const
+
+function errorFor (exchange: Exchange, errorCode: number): number {
+  const { api, version } = exchange
+  const { fenced, abortable } = newErrors[api.name as keyof typeof newErrors]
+  // Kafka tells older clients whose transaction timed out that they are fenced. Kafka Streams recovers from that, but
+  // not from INVALID_TXN_STATE.
+  const isFenced = errorCode === ErrorCode.PRODUCER_FENCED || endsStreams(exchange, errorCode) ||
+    (errorCode === ErrorCode.TRANSACTION_ABORTABLE && version < abortable)
+  if (!isFenced) return errorCode
+  return version < fenced ? ErrorCode.INVALID_PRODUCER_EPOCH : ErrorCode.PRODUCER_FENCED
+}
+
+interface ProducerFields {
+  readonly transactionalId: string
+  readonly producerId: number
+  readonly producerEpoch: number
+}
+
+/** Returns the fields that identify the producer and its connection to the coordinator. */
+function requester (
+  { session }: Exchange,
+  { transactionalId, producerId, producerEpoch }: ProducerFields
+): Pick<EndTransaction, 'transactionalId' | 'producerId' | 'epoch' | 'connection'> {
+  return { transactionalId, producerId, epoch: producerEpoch, connection: session.openedAt }
+}
+
+/** Returns the local coordinator of this transactional id, or the error code if there is none. */
+function coordinatorOf (
+  transactionalId: string,
+  { gateway: { transactions } }: RequestContext
+): { readonly target: ActorId } | { readonly errorCode: number } {
+  if (transactionalId === '') return { errorCode: ErrorCode.INVALID_REQUEST }
+  // The cluster's feature level has no transactions. Only this error makes every client give up instead of retrying.
+  if (!transactions.isKnown) return { errorCode: ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED }
+  const target = transactions.actorOf(transactionalId)
+  return target === noActor ? { errorCode: ErrorCode.NOT_COORDINATOR } : { target }
+}
+
+function askCoordinator<R extends ProducerReady | TransactionJoined | TransactionDecided, Response> (
+  exchange: Exchange,
+  context: RequestContext,
+  body: ActorRequest & { readonly transactionalId: string },
+  failed: (errorCode: number) => Response,
+  succeeded: (reply: R) => Response,
+  /** Takes over the exchange, in place of {@link closeIfLate}, if the coordinator suspects a delayed request. */
+  onLate?: () => void
+): void {
+  const found = coordinatorOf(body.transactionalId, context)
+  if ('errorCode' in found) return exchange.respond(failed(found.errorCode))
+  callForClient(exchange, context, found.target, body, deadlineMs, reply => {
+    if (reply.kind === 'undeliverable') {
+      return exchange.respond(failed(coordinatorError(undeliverableCode(reply as Undeliverable))))
+    }
+    const { errorCode } = reply as R
+    if (errorCode === ErrorCode.NETWORK_EXCEPTION && onLate !== undefined) return onLate()
+    closeIfLate(exchange, errorCode)
+    exchange.respond(succeeded(reply as R))
+  })
+}
+
+/** Calls `proceed` after {@link closeFollowsMs}, unless the client has closed the connection by then. */
+function unlessAbandoned (exchange: Exchange, { gateway }: RequestContext, proceed: () => void): void {
+  const timer = gateway.onTimer(closeFollowsMs, {
+    timeUp: () => {
+      exchange.work = undefined
+      // A cancelled timer may still fire.
+      if (!exchange.session.connection.closed) proceed()
+    }
+  })
+  exchange.work = { abandoned: () => gateway.cancelTimer(timer), release: () => {} }
+}
+
+/**
+ * Closes the connection if the coordinator has seen the producer on a newer one. If the producer still uses this
+ * connection after all, it reconnects and retries.
+ */
+export function closeIfLate ({ session }: Exchange, errorCode: number): void {
+  if (errorCode === ErrorCode.NETWORK_EXCEPTION) {
+    session.connection.destroy('a transactional request arrived after its producer moved to a newer connection')
+  }
+}
+
+function coordinatorError (errorCode: number): number {
+  return errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER
+    ? ErrorCode.NOT_COORDINATOR
+    : ErrorCode.COORDINATOR_NOT_AVAILABLE
+}
+
+/** Gives a producer its id and epoch, with or without transactions. */
+export function handleInitProducerId (
+  exchange: Exchange,
+  request: RequestOf<typeof initProducerId>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof initProducerId>
+  // The transactional id now maps to another producer id, so this producer is fenced.
+  const mapErrorCode = (errorCode: number): number =>
+    errorCode === ErrorCode.INVALID_PRODUCER_ID_MAPPING ? ErrorCode.PRODUCER_FENCED : errorCode
+  const failed = (errorCode: number): Response => ({
+    errorCode: errorFor(exchange, mapErrorCode(errorCode)),
+    producerId: -1,
+    producerEpoch: -1
+  })
+  const { transactionalId, transactionTimeoutMs: timeoutMs, producerId, producerEpoch } = request
+  if ((producerId === -1) !== (producerEpoch === -1)) exchange.respond(failed(ErrorCode.INVALID_REQUEST))
+  else if (transactionalId === null) {
+    askOne(
+      exchange,
+      context,
+      context.gateway.controller,
+      { kind: 'allocate-producer-id' },
+      deadlineMs,
+      failed,
+      ({ errorCode, producerId }: ProducerIdAllocated): Response => ({
+        errorCode,
+        producerId,
+        producerEpoch: errorCode === ErrorCode.NONE ? 0 : -1
+      })
+    )
+  } else {
+    // The coordinator rejects requests from a connection that is older than the producer's newest; 0 skips that check.
+    // A request with a producer id skips it, because its epoch already shows whether it is stale. It may also come from
+    // an operator, whose connection must not supersede the producer's. Some clients send producer id 0 to mean none.
+    const connection = producerId > 0 ? 0 : exchange.session.openedAt
+    const fields = { ...requester(exchange, { ...request, transactionalId }), connection, timeoutMs }
+    const ask = (isConnectionLive: boolean): void =>
+      askCoordinator(
+        exchange,
+        context,
+        { kind: 'init-producer', ...fields, ...isConnectionLive && { isConnectionLive } },
+        failed,
+        ({ errorCode, producerId, epoch }: ProducerReady): Response => {
+          if (errorCode !== ErrorCode.NONE) return failed(errorCode)
+          // Flink initializes an id at each checkpoint, which must not wait every time.
+          if (isConnectionLive) pooled.add(exchange.session)
+          return { errorCode, producerId, producerEpoch: epoch }
+        },
+        isConnectionLive ? undefined : () => unlessAbandoned(exchange, context, () => ask(true))
+      )
+    ask(pooled.has(exchange.session))
+  }
+  return true
+}
+
+type AddPartitions = RequestOf<typeof addPartitionsToTxn>
+type RequestedTopics = AddPartitions['topics']
+type TopicResults = Array<{ name: string, partitions: Array<{ index: number, errorCode: number }> }>
+
+/** A request has one transaction up to version 3, and several in later versions. */
+export function handleAddPartitionsToTxn (
+  exchange: Exchange,
+  request: AddPartitions,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof addPartitionsToTxn>
+  const requested = exchange.version < 4 ? [{ ...request, verifyOnly: false }] : request.transactions
+  const results: TopicResults[] = []
+  const requests: Addressed[] = []
+  /** For each entry of `requests`, the index of its transaction in `requested`. */
+  const parts: number[] = []
+  for (const [at, one] of requested.entries()) {
+    const coordinator = coordinatorOf(one.transactionalId, context)
+    const found = 'errorCode' in coordinator
+      ? resultsForAll(one.topics, () => coordinator.errorCode)
+      : participantsOf(one.topics, context)
+    if ('target' in coordinator && 'participants' in found) {
+      parts.push(at)
+      requests.push({
+        target: coordinator.target,
+        body: {
+          kind: 'join-transaction',
+          ...requester(exchange, one),
+          topics: found.participants,
+          adds: !one.verifyOnly,
+          waitMs
+        }
+      })
+    } else results[at] = found as TopicResults
+  }
+  askSeveral(exchange, context, requests, deadlineMs, (replies): Response => {
+    for (const [part, reply] of replies.entries()) {
+      results[parts[part]!] = joinedTopics(exchange, requested[parts[part]!]!.topics, reply, context)
+    }
+    return exchange.version < 4
+      ? { topics: results[0]! }
+      : { transactions: requested.map(({ transactionalId }, at) => ({ transactionalId, topics: results[at]! })) }
+  })
+  return true
+}
+
+function resultsForAll (topics: RequestedTopics, codeOf: (name: string, index: number) => number): TopicResults {
+  return topics.map(({ name, partitions }) => ({
+    name,
+    partitions: partitions.map(index => ({ index, errorCode: codeOf(name, index) }))
+  }))
+}
+
+/**
+ * Returns the partitions by topic id. If any partition cannot be added, none is, and the error results are returned.
+ */
+function participantsOf (
+  topics: RequestedTopics,
+  { metadata }: RequestContext
+): { participants: Participants } | TopicResults {
+  const problemOf = (image: TopicImage | undefined, index: number): number => {
+    if (image?.partitions[index] === undefined) return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+    return isInternal(image) ? ErrorCode.TOPIC_AUTHORIZATION_FAILED : ErrorCode.NONE
+  }
+  const problems = resultsForAll(topics, (name, index) => problemOf(metadata.byName(name), index))
+  if (problems.some(({ partitions }) => partitions.some(({ errorCode }) => errorCode !== ErrorCode.NONE))) {
+    for (const { partitions } of problems) {
+      for (const row of partitions) row.errorCode ||= ErrorCode.OPERATION_NOT_ATTEMPTED
+    }
+    return problems
+  }
+  return { participants: topics.map(({ name, partitions }) => [metadata.byName(name)!.id, partitions]) }
+}
+
+function joinedTopics (
+  exchange: Exchange,
+  topics: RequestedTopics,
+  reply: Reply,
+  { metadata }: RequestContext
+): TopicResults {
+  if (reply.kind === 'undeliverable') return resultsForAll(topics, () => ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  const { errorCode, missing } = reply as TransactionJoined
+  closeIfLate(exchange, errorCode)
+  const absent = new Set(missing.flatMap(([id, partitions]) => partitions.map(partition => `${id}/${partition}`)))
+  const absentCode = exchange.version < newErrors.addPartitionsToTxn.abortable
+    ? ErrorCode.INVALID_TXN_STATE
+    : ErrorCode.TRANSACTION_ABORTABLE
+  return resultsForAll(
+    topics,
+    (name, index) =>
+      errorCode === ErrorCode.NONE && absent.has(`${metadata.byName(name)?.id}/${index}`)
+        ? absentCode
+        : errorFor(exchange, errorCode)
+  )
+}
+
+/** Adds the partition that stores the group's offsets to the transaction. */
+export function handleAddOffsetsToTxn (
+  exchange: Exchange,
+  request: RequestOf<typeof addOffsetsToTxn>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof addOffsetsToTxn>
+  const respond = (errorCode: number): Response => ({ errorCode: errorFor(exchange, errorCode) })
+  const join = (): void => {
+    const offsets = context.metadata.byName(groupsTopic.name)
+    if (offsets === undefined || !isInternal(offsets) || isClosed(offsets)) {
+      return exchange.respond(respond(ErrorCode.COORDINATOR_NOT_AVAILABLE))
+    }
+    const topics: Participants = [[offsets.id, [groupPartition(request.groupId, offsets.partitions.length)]]]
+    askCoordinator(
+      exchange,
+      context,
+      { kind: 'join-transaction', ...requester(exchange, request), topics, adds: true, waitMs },
+      respond,
+      ({ errorCode }: TransactionJoined) => respond(errorCode)
+    )
+  }
+  if (context.gateway.coordinators.isTopicMissing) makeOffsetsTopic(exchange, context, join)
+  else join()
+  return true
+}
+
+/**
+ * Creates the offsets topic, which is missing if the cluster's first group commits only in transactions. The request
+ * waits for the topic, because kafkajs gives up on a retriable error here.
+ */
+function makeOffsetsTopic (exchange: Exchange, context: RequestContext, then: () => void): void {
+  const request = { kind: 'create-internal-topic', name: groupsTopic.name, timeoutMs: makeTopicMs } as const
+  callForClient(exchange, context, context.gateway.controller, request, controllerDeadlineMs(makeTopicMs), then)
+}
+
+export function handleEndTxn (exchange: Exchange, request: RequestOf<typeof endTxn>, context: RequestContext): boolean {
+  type Response = ResponseOf<typeof endTxn>
+  const failed = (errorCode: number): Response => ({
+    errorCode: errorFor(exchange, errorCode),
+    producerId: -1,
+    producerEpoch: -1
+  })
+  askCoordinator(
+    exchange,
+    context,
+    {
+      kind: 'end-transaction',
+      ...requester(exchange, request),
+      isCommit: request.committed,
+      raisesEpoch: exchange.version >= 5
+    },
+    failed,
+    ({ errorCode, producerId, epoch }: TransactionDecided): Response =>
+      errorCode === ErrorCode.NONE ? { errorCode, producerId, producerEpoch: epoch } : failed(errorCode)
+  )
+  return true
+}
+
+export function handleDescribeTransactions (
+  exchange: Exchange,
+  request: RequestOf<typeof describeTransactions>,
+  context: RequestContext
+): boolean {
+  type Response = ResponseOf<typeof describeTransactions>
+  const { metadata, transactions } = context.gateway
+  const ids = [...new Set(request.transactionalIds)]
+  const requested = [...Map.groupBy(ids.filter(id => id !== ''), id => transactions.actorOf(id))].filter(([target]) =>
+    target !== noActor
+  )
+  const requests = requested.map(([target, transactionalIds]) => ({
+    target,
+    body: { kind: 'describe-transactions', transactionalIds } as const
+  }))
+  const rowOf = (
+    { errorCode, transactionalId, state, timeoutMs, startedAt, producerId, epoch, topics }: DescribedTransaction
+  ): Response['transactions'][number] => ({
+    errorCode,
+    transactionalId,
+    state,
+    timeoutMs,
+    startTimeMs: startedAt,
+    producerId,
+    producerEpoch: epoch,
+    // A deleted topic has no name any more, so its id is shown.
+    topics: topics.map(([id, partitions]) => ({ name: metadata.byId(id)?.name ?? id, partitions: [...partitions] }))
+  })
+  askSeveral(exchange, context, requests, deadlineMs, (replies): Response => {
+    const rows = new Map<string, Response['transactions'][number]>()
+    for (const reply of replies) {
+      if (reply.kind !== 'undeliverable') {
+        for (const one of (reply as TransactionsDescribed).transactions) rows.set(one.transactionalId, rowOf(one))
+      }
+    }
+    const missing = new Set(requested.flatMap(([, ids]) => ids))
+    const errorOf = (id: string): number =>
+      id === ''
+        ? ErrorCode.INVALID_REQUEST
+        : missing.has(id)
+        ? ErrorCode.COORDINATOR_NOT_AVAILABLE
+        : ErrorCode.NOT_COORDINATOR
+    return {
+      transactions: ids.map(transactionalId =>
+        rows.get(transactionalId) ?? { transactionalId, errorCode: errorOf(transactionalId) }
+      )
+    }
+  })
+  return true
+}

@@ -1,0 +1,65 @@
+/**
+ * Aborts hanging transactions, for `kafka-transactions.sh abort`. Only clients use WriteTxnMarkers; RingMQ's
+ * coordinators send their markers in internal messages. The partition's leader checks that no coordinator still knows
+ * the transaction.
+ */
+import { noActor } from '../../../../actors/controller/messages.ts'
+import type { TransactionAborted } from '../../../../actors/partition/messages.ts'
+import { ErrorCode } from '../../../../domain/error-code.ts'
+import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
+import type { writeTxnMarkers } from '../../../../protocol/apis/write-txn-markers.ts'
+import type { Undeliverable } from '../../../../runtime/actor.ts'
+import { noPartition, openPartition } from '../../../gateway/metadata-cache.ts'
+import type { Exchange } from '../../session.ts'
+import type { RequestContext } from '../../request-context.ts'
+import { type Addressed, askSeveral } from '../ask-several.ts'
+import { undeliverableCode } from '../undeliverable.ts'
+
+const deadlineMs = 30_000
+
+export function handleWriteTxnMarkers (
+  exchange: Exchange,
+  { markers }: RequestOf<typeof writeTxnMarkers>,
+  context: RequestContext
+): boolean {
+  const requests: Addressed[] = []
+  /** For each entry of `requests`, the row that receives its error code. */
+  const requested: Array<{ errorCode: number }> = []
+  const results = markers.map(
+    ({ producerId, producerEpoch: epoch, committed, coordinatorEpoch: coordinatorTerm, topics }) => {
+      const rowOf = (name: string, index: number): { readonly index: number, errorCode: number } => {
+        const image = context.metadata.byName(name)
+        const partition = openPartition(image, index)
+        const row = { index, errorCode: ErrorCode.NONE as number }
+        // Only coordinators may commit a transaction.
+        if (committed) row.errorCode = ErrorCode.CLUSTER_AUTHORIZATION_FAILED
+        else if (partition === undefined) row.errorCode = noPartition(image, false)
+        else if (partition.actor === noActor) row.errorCode = ErrorCode.NOT_LEADER_OR_FOLLOWER
+        else {
+          requested.push(row)
+          requests.push({
+            target: partition.actor,
+            body: { kind: 'abort-transaction', producerId, epoch, coordinatorTerm }
+          })
+        }
+        return row
+      }
+      return {
+        producerId,
+        topics: topics.map(({ name, partitionIndexes }) => ({
+          name,
+          partitions: partitionIndexes.map(index => rowOf(name, index))
+        }))
+      }
+    }
+  )
+  askSeveral(exchange, context, requests, deadlineMs, (replies): ResponseOf<typeof writeTxnMarkers> => {
+    for (const [i, reply] of replies.entries()) {
+      requested[i]!.errorCode = reply.kind === 'undeliverable'
+        ? undeliverableCode(reply as Undeliverable)
+        : (reply as TransactionAborted).errorCode
+    }
+    return { markers: results }
+  })
+  return true
+}

@@ -1,0 +1,271 @@
+/** Starts, restarts, moves and stops the actors of one thread. */
+import { backOffMs } from '../../base/back-off.ts'
+import { assert } from '../../base/assert.ts'
+import type { Message } from '../../base/effect.ts'
+import type { ActorId, ThreadIndex } from '../../base/ids.ts'
+import type { Actor, Undeliverable } from '../actor.ts'
+import { type ActorContext, type Cell, Unstartable } from './cell.ts'
+import { ActorState, stateOf, versionOf, type Placement } from './placement.ts'
+import type { OnRuntimeEvent } from '../runtime-event.ts'
+import { afterRunningFor, type Scheduler } from './scheduler.ts'
+import type { SystemLimits } from './system-options.ts'
+
+/** The maximum number of actors that close concurrently when the thread shuts down. */
+const closingMax = 64
+/** The message of the error with which a start fails if the actor is stopped meanwhile. */
+export const stoppedBeforeStart = 'actor was stopped before it ran'
+
+/** The parts of the actor system that the lifecycle uses. */
+export interface LifecycleHost {
+  readonly thread: ThreadIndex
+  readonly placement: Placement
+  readonly scheduler: Scheduler
+  readonly limits: SystemLimits
+  readonly onEvent: OnRuntimeEvent
+  /** Begins a turn of the event loop, unless one has begun, and returns the turn's time in monotonic milliseconds. */
+  begin(): number
+  /** Calls `started` on an actor that has just become `running`. */
+  runStarted(cell: Cell): void
+  /**
+   * Cancels the timers and requests of an actor that has crashed, stopped or moved. Also fails the requests that were
+   * sent to the actor before its entry in the placement table reached `version`.
+   */
+  forget(cell: Cell, version: number, reason: Undeliverable['reason']): void
+  /** Returns whether `marks` includes every thread that can send to this one. */
+  allMarked(marks: ReadonlySet<ThreadIndex>): boolean
+}
+
+/**
+ * An actor that is moving away from this thread. `marks` holds the threads that have sent an end mark, which says that
+ * they will send the actor nothing more here. A mark may arrive before the supervisor's command to leave.
+ */
+interface Leaving {
+  readonly marks: Set<ThreadIndex>
+  /**
+   * The version of the actor's placement entry at which the move began and senders started to hold back their messages.
+   * Requests sent before that version fail if they have no reply when the actor ends.
+   */
+  version: number
+  finish: (() => void) | undefined
+}
+
+export class ActorLifecycle {
+  /** The cells, indexed by actor id. */
+  readonly cells: (Cell | undefined)[] = []
+  readonly #host: LifecycleHost
+  readonly #leaving = new Map<ActorId, Leaving>()
+
+  constructor (host: LifecycleHost) {
+    this.#host = host
+  }
+
+  async start (cell: Cell): Promise<void> {
+    const { placement, thread } = this.#host
+    assert(this.cells[cell.self] === undefined, 'actor id is taken on this thread')
+    this.cells[cell.self] = cell
+    // A moving actor stays `moving` until it runs, so that senders keep holding their messages for it.
+    const moving = stateOf(placement.lookup(cell.self)) === ActorState.moving
+    placement.set(cell.self, thread, moving ? ActorState.moving : ActorState.starting)
+    await new Promise<void>((resolve, reject) => {
+      cell.onStarted = error => error === undefined ? resolve() : reject(error)
+      cell.launching = this.#launch(cell)
+    })
+  }
+
+  async stop (id: ActorId): Promise<void> {
+    const cell = this.cells[id]
+    if (cell === undefined) return
+    this.#end(cell, ActorState.dead, 'dead')
+    await this.#close(cell)
+    if (this.cells[id] === cell) this.cells[id] = undefined
+  }
+
+  /**
+   * Ends message delivery to all actors, then closes a limited number of them at a time. If thousands of logs synced
+   * together, each would exceed its time limit.
+   * @param onStopped  called for each actor that has closed
+   * @returns whether all actors have closed without an error, including those that were waiting for a restart
+   */
+  async stopAll (onStopped: () => void): Promise<boolean> {
+    const cells = this.cells.filter(cell => cell !== undefined)
+    for (const cell of cells) this.#end(cell, ActorState.dead, 'dead')
+    const left = cells.values()
+    await Promise.all(Array.from({ length: closingMax }, async () => {
+      for (const cell of left) {
+        await this.#close(cell)
+        if (this.cells[cell.self] === cell) this.cells[cell.self] = undefined
+        onStopped()
+      }
+    }))
+    return !cells.some(cell => cell.isUnclosed)
+  }
+
+  async leave (id: ActorId): Promise<void> {
+    const cell = this.cells[id]
+    assert(cell !== undefined, 'no such actor to leave this thread')
+    if (cell.state === ActorState.running) cell.state = ActorState.moving
+    await new Promise<void>(resolve => {
+      const leaving = this.#leavingOf(id)
+      leaving.version = versionOf(this.#host.placement.lookup(id))
+      leaving.finish = resolve
+      this.#maybeLeft(id)
+    })
+    await this.#settle(cell)
+    this.#end(cell, ActorState.moving, 'moved')
+    this.#leaving.delete(id)
+    await this.#close(cell)
+    if (this.cells[id] === cell) this.cells[id] = undefined
+  }
+
+  /** Records that a thread will send nothing more to a leaving actor. */
+  mark (id: ActorId, from: ThreadIndex): void {
+    this.#leavingOf(id).marks.add(from)
+    this.#maybeLeft(id)
+  }
+
+  /**
+   * Records, for every actor that is leaving this thread, that no more messages will come from thread `from`. This is
+   * true of a thread that has just connected or disconnected, because it has no earlier messages in flight.
+   */
+  markAll (from: ThreadIndex): void {
+    for (const id of this.#leaving.keys()) this.mark(id, from)
+  }
+
+  /** Handles an exception that the actor threw. */
+  crash (cell: Cell, thrown: unknown): void {
+    if (this.#host.begin() - cell.runningSince >= this.#host.limits.restartStableMs) cell.attempt = 0
+    // An actor that was leaving anyway restarts on the other thread.
+    const leaves = cell.state === ActorState.moving
+    this.#end(cell, leaves ? ActorState.moving : ActorState.restarting, leaves ? 'moved' : 'restarting')
+    const { effectEpoch } = cell
+    this.#close(cell).then(() => {
+      if (!leaves && cell.effectEpoch === effectEpoch) this.#retry(cell, thrown)
+    })
+  }
+
+  async #launch (cell: Cell): Promise<void> {
+    const { placement, thread, onEvent } = this.#host
+    const { effectEpoch } = cell
+    let actor: Actor
+    try {
+      const version = versionOf(placement.lookup(cell.self))
+      cell.incarnation = version >>> 1
+      const context: ActorContext = {
+        self: cell.self,
+        incarnation: cell.incarnation,
+        attempt: cell.attempt,
+        fresh: version === 1,
+        mustRecover: () => {
+          cell.isUnclosed = true
+        }
+      }
+      actor = await cell.factory(context)
+      cell.isUnclosed = false
+    } catch (error) {
+      if (cell.effectEpoch === effectEpoch) this.#retry(cell, error)
+      return
+    }
+    if (cell.effectEpoch !== effectEpoch) {
+      if (actor.close !== undefined) await this.#closeActor(cell, actor)
+      return
+    }
+    cell.runningSince = this.#host.begin()
+    cell.actor = actor
+    cell.state = ActorState.running
+    placement.set(cell.self, thread, ActorState.running)
+    onEvent({ kind: 'actor-running', actor: cell.self, attempt: cell.attempt })
+    this.#host.runStarted(cell)
+    cell.onStarted?.()
+    cell.onStarted = undefined
+  }
+
+  #retry (cell: Cell, thrown: unknown): void {
+    const { limits, onEvent, scheduler } = this.#host
+    const error = thrown instanceof Error ? thrown : new Error(String(thrown))
+    const attempt = ++cell.attempt
+    if (attempt > limits.restartAttemptsMax || error instanceof Unstartable) {
+      cell.onStarted?.(error)
+      cell.onStarted = undefined
+      this.#end(cell, ActorState.dead, 'dead')
+      this.cells[cell.self] = undefined
+      onEvent({ kind: 'actor-given-up', actor: cell.self, attempt, error })
+      return
+    }
+    const restartMs = backOffMs({ firstMs: limits.restartFirstMs, msMax: limits.restartMsMax }, attempt)
+    onEvent({ kind: 'actor-crashed', actor: cell.self, attempt, restartMs, error })
+    cell.cancelRestart = scheduler.later(restartMs, () => {
+      cell.cancelRestart = undefined
+      cell.launching = this.#launch(cell)
+    })
+  }
+
+  /** Ends an incarnation. Its timers and effect results are dropped, and all requests that wait for it fail. */
+  #end (cell: Cell, state: ActorState, reason: Undeliverable['reason']): void {
+    const { placement, thread } = this.#host
+    this.#host.begin()
+    // After a crash while leaving, the cell must not accept the messages that are still arriving.
+    cell.state = state === ActorState.moving ? ActorState.restarting : state
+    cell.nextIncarnation()
+    cell.cancelRestart?.()
+    cell.cancelRestart = undefined
+    // The supervisor writes the placement of a moving actor.
+    const leaving = state === ActorState.moving ? this.#leaving.get(cell.self) : undefined
+    const version = leaving?.version ?? versionOf(placement.set(cell.self, thread, state))
+    this.#host.forget(cell, version, reason)
+    if (state === ActorState.dead && cell.onStarted !== undefined) {
+      cell.onStarted(new Error(stoppedBeforeStart))
+      cell.onStarted = undefined
+    }
+  }
+
+  /**
+   * Resolves when the ended incarnation's factory has returned and its actor is closed. The wait has no timeout,
+   * because two incarnations must never have the same files open. A caller that cannot wait terminates the thread.
+   */
+  async #close (cell: Cell): Promise<void> {
+    const { actor } = cell
+    cell.actor = undefined
+    if (actor?.close !== undefined) cell.closing = this.#closeActor(cell, actor)
+    await cell.launching
+    await cell.closing
+  }
+
+  async #closeActor (cell: Cell, actor: Actor<Message>): Promise<void> {
+    const id = cell.self
+    const { limits, onEvent, scheduler } = this.#host
+    const cancel = afterRunningFor(
+      limits.closeMs,
+      () => onEvent({ kind: 'actor-close-late', actor: id, closeMs: limits.closeMs }),
+      scheduler
+    )
+    try {
+      await actor.close!()
+    } catch (error) {
+      cell.isUnclosed = true
+      onEvent({ kind: 'actor-close-failed', actor: id, error: error as Error })
+    }
+    cancel()
+  }
+
+  #leavingOf (id: ActorId): Leaving {
+    let leaving = this.#leaving.get(id)
+    if (leaving === undefined) this.#leaving.set(id, leaving = { marks: new Set(), version: 0, finish: undefined })
+    return leaving
+  }
+
+  /** Waits, for a bounded time, until the actor has replied to the requests it accepted. No new requests arrive. */
+  async #settle (cell: Cell): Promise<void> {
+    const { scheduler, limits } = this.#host
+    const end = scheduler.clock.monotonicMs() + limits.settleMs
+    while (cell.actor?.idle?.() === false && scheduler.clock.monotonicMs() < end) {
+      await new Promise<void>(resolve => {
+        scheduler.later(1, resolve)
+      })
+    }
+  }
+
+  #maybeLeft (id: ActorId): void {
+    const { marks, finish } = this.#leavingOf(id)
+    if (finish !== undefined && this.#host.allMarked(marks)) finish()
+  }
+}

@@ -1,0 +1,190 @@
+/**
+ * Tracks the open requests of one thread's actors, with requester, target and deadline. A request fails when its
+ * deadline passes, or when its target crashes, moves or loses its thread, so actors need no bookkeeping for that.
+ *
+ * Requests are keyed by (requester, correlation) in an open-addressing table with linear probing. The table uses flat
+ * arrays, so opening and closing a request creates no object. Nearly every reply arrives long before its deadline, so
+ * deadlines are not sorted. When the earliest deadline set since the last scan has passed, all open requests are
+ * scanned, and the next scan is scheduled for the earliest remaining one.
+ */
+import { assert } from '../../base/assert.ts'
+import type { ActorId } from '../../base/ids.ts'
+import { isOlderVersion, threadOf, versionOf, type Place } from './placement.ts'
+
+export type AskEnd = (requester: ActorId, correlation: number) => void
+
+export class Asks {
+  readonly #max: number
+  /**
+   * 1 for each slot that holds an open request. The other per-request arrays are indexed by slot too, and all grow with
+   * the number of slots in use.
+   */
+  readonly #open: number[] = []
+  readonly #deadlines: number[] = []
+  /** A lower bound on the deadlines of all open requests. */
+  #next = Infinity
+  /**
+   * The hash table. Each element is a slot plus one, or 0 if empty. It has twice as many elements as there are slots.
+   */
+  readonly #table: Int32Array
+  readonly #mask: number
+  readonly #requesters: ActorId[] = []
+  readonly #correlations: number[] = []
+  readonly #targets: ActorId[] = []
+  readonly #places: Place[] = []
+  /** A stack of released slots. */
+  readonly #free: number[] = []
+  #freeCount = 0
+  /** Slots from this index on were never used. */
+  #slotsUsed = 0
+  /** The requests that ended without a reply, oldest first. A late reply to one of them is dropped. */
+  readonly #late = new Set<number>()
+  readonly #lateMax: number
+
+  /**
+   * @param max      the maximum number of open requests, a power of two
+   * @param lateMax  the maximum number of failed requests that are remembered in order to drop their late replies
+   */
+  constructor (max: number, lateMax = 4096) {
+    assert((max & (max - 1)) === 0, 'the limit on open requests must be a power of two')
+    this.#max = max
+    this.#lateMax = lateMax
+    this.#table = new Int32Array(max * 2)
+    this.#mask = max * 2 - 1
+  }
+
+  get count (): number {
+    return this.#slotsUsed - this.#freeCount
+  }
+
+  /** The time at which {@link expire} must be called next. No request expires sooner. */
+  get next (): number {
+    return this.#next
+  }
+
+  /**
+   * Registers a request.
+   * @param place  the target's placement word when the request was sent
+   * @returns false if too many requests are open
+   * @throws AssertionError  the requester already has an open request with this correlation, which is a bug
+   */
+  open (requester: ActorId, correlation: number, target: ActorId, place: Place, deadline: number): boolean {
+    if (this.count === this.#max) return false
+    if (this.#late.size > 0) this.#late.delete(lateKey(requester, correlation))
+    let at = this.#hash(requester, correlation)
+    for (let found; (found = this.#table[at]!) !== 0; at = (at + 1) & this.#mask) {
+      assert(
+        this.#requesters[found - 1] !== requester || this.#correlations[found - 1] !== correlation >>> 0,
+        'correlation is in use'
+      )
+    }
+    const slot = this.#freeCount > 0 ? this.#free[--this.#freeCount]! : this.#slotsUsed++
+    this.#table[at] = slot + 1
+    this.#requesters[slot] = requester
+    this.#correlations[slot] = correlation >>> 0
+    this.#targets[slot] = target
+    this.#places[slot] = place
+    this.#open[slot] = 1
+    this.#deadlines[slot] = deadline
+    if (deadline < this.#next) this.#next = deadline
+    return true
+  }
+
+  /** Returns whether a reply with this correlation may still arrive, for an open request or late for a failed one. */
+  awaits (requester: ActorId, correlation: number): boolean {
+    return this.#find(requester, correlation) >= 0 || this.#late.has(lateKey(requester, correlation))
+  }
+
+  /**
+   * Closes the request that a reply belongs to. Returns false if the request had failed, and the reply must be dropped.
+   */
+  accept (requester: ActorId, correlation: number): boolean {
+    if (this.count > 0 && this.settle(requester, correlation)) return true
+    return this.#late.size === 0 || !this.#late.delete(lateKey(requester, correlation))
+  }
+
+  /** Closes a request. Returns false if it is not open. */
+  settle (requester: ActorId, correlation: number): boolean {
+    const at = this.#find(requester, correlation)
+    if (at < 0) return false
+    this.#close(this.#table[at]! - 1, at)
+    return true
+  }
+
+  /** Ends every request whose deadline has passed. */
+  expire (now: number, end: AskEnd): void {
+    if (now < this.#next) return
+    // A requester may send a new request from the callback, and that deadline must count too.
+    this.#next = Infinity
+    this.#endAll(slot => this.#deadlines[slot]! <= now, end)
+    for (let slot = 0; slot < this.#slotsUsed; slot++) {
+      if (this.#open[slot] === 1 && this.#deadlines[slot]! < this.#next) this.#next = this.#deadlines[slot]!
+    }
+  }
+
+  /** Fails every request that was sent to `target` before its entry in the placement table reached `version`. */
+  endTarget (target: ActorId, version: number, end: AskEnd): void {
+    this.#endAll(slot => this.#targets[slot] === target && isOlderVersion(versionOf(this.#places[slot]!), version), end)
+  }
+
+  /** Ends every request that was sent to `thread`. */
+  endThread (thread: number, end: AskEnd): void {
+    this.#endAll(slot => threadOf(this.#places[slot]!) === thread, end)
+  }
+
+  /** Forgets every request of `requester`, which is gone. */
+  forgetRequester (requester: ActorId): void {
+    this.#endAll(slot => this.#requesters[slot] === requester, () => {})
+  }
+
+  /** Returns the request's index in the hash table, or -1. */
+  #find (requester: ActorId, correlation: number): number {
+    for (
+      let at = this.#hash(requester, correlation), found;
+      (found = this.#table[at]!) !== 0;
+      at = (at + 1) & this.#mask
+    ) {
+      if (this.#requesters[found - 1] === requester && this.#correlations[found - 1] === correlation >>> 0) return at
+    }
+    return -1
+  }
+
+  #endAll (matches: (slot: number) => boolean, end: AskEnd): void {
+    for (let slot = 0; slot < this.#slotsUsed && this.count > 0; slot++) {
+      if (this.#open[slot] === 1 && matches(slot)) this.#end(slot, end)
+    }
+  }
+
+  #end (slot: number, end: AskEnd): void {
+    const requester = this.#requesters[slot]!
+    const correlation = this.#correlations[slot]!
+    this.settle(requester, correlation)
+    if (this.#late.size >= this.#lateMax) this.#late.delete(this.#late.values().next().value!)
+    this.#late.add(lateKey(requester, correlation))
+    end(requester, correlation)
+  }
+
+  #close (slot: number, at: number): void {
+    this.#open[slot] = 0
+    this.#free[this.#freeCount++] = slot
+    // Backward-shift deletion: move each later entry of the probe run into the gap if a lookup would otherwise miss it.
+    let gap = at
+    for (let next = (gap + 1) & this.#mask, found; (found = this.#table[next]!) !== 0; next = (next + 1) & this.#mask) {
+      const home = this.#hash(this.#requesters[found - 1]!, this.#correlations[found - 1]!)
+      if (((next - home) & this.#mask) < ((next - gap) & this.#mask)) continue
+      this.#table[gap] = found
+      gap = next
+    }
+    this.#table[gap] = 0
+  }
+
+  #hash (requester: number, correlation: number): number {
+    // Correlations count up, or reuse a few low numbers. The shift keeps them close together for the CPU cache, but not
+    // adjacent, because closing an entry walks the rest of its probe run.
+    return ((correlation << 1) + Math.imul(requester, 0x9e3779b1)) & this.#mask
+  }
+}
+
+function lateKey (requester: ActorId, correlation: number): number {
+  return requester * 4294967296 + correlation
+}

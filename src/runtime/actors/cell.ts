@@ -1,0 +1,142 @@
+/** The actor system's record of one actor across its incarnations: the instance, its mailbox and its outbox. */
+import type { Effect, Message, Post } from '../../base/effect.ts'
+import type { ActorId } from '../../base/ids.ts'
+import type { Actor, Outbox, TimerId } from '../actor.ts'
+import { Mailbox } from '../mailbox.ts'
+import { ActorState } from './placement.ts'
+
+/** The information that a factory gets about the actor it creates. */
+export interface ActorContext {
+  readonly self: ActorId
+  /**
+   * Numbers the instances of this actor in this process, and rises by one or two with each restart or move.
+   * Correlations contain it, so a reply meant for an earlier instance matches no open request of this one.
+   */
+  readonly incarnation: number
+  /** The number of crashes and failed starts since the actor last ran stably. */
+  readonly attempt: number
+  /** Whether the actor has never run in this process before, on any thread. */
+  readonly fresh: boolean
+  /** Declares that the actor's files may not have been closed, so that no stop is clean until the factory succeeds. */
+  readonly mustRecover: () => void
+}
+
+/** Thrown by a factory when a retry would not help. The runtime then gives the actor up. */
+export class Unstartable extends Error {
+  override name = 'Unstartable'
+}
+
+/**
+ * Loads an actor's state and creates the actor. It may be called again after a crash. A failed call is retried later,
+ * unless the error is {@link Unstartable}.
+ */
+export type ActorFactory = (context: ActorContext) => Promise<Actor>
+
+/** The part of the actor system that outboxes reach. */
+export interface CellHost {
+  tellFrom(to: ActorId, message: Message): void
+  askFrom(cell: Cell, to: ActorId, body: Message, deadlineMs: number): number
+  timerFrom(cell: Cell, delayMs: number, message: Message): TimerId
+  tickFrom(cell: Cell, periodMs: number, message: Message): TimerId
+  cancelFrom(cell: Cell, timer: TimerId): void
+  turnEndFrom(cell: Cell): void
+  effectFrom(cell: Cell, effect: Effect): void
+  postTo(cell: Cell, effectEpoch: number, message: Message): void
+}
+
+const requestBits = 20
+const requestsMax = (1 << requestBits) - 1
+const incarnationMask = (1 << 31 - requestBits) - 1
+
+export class Cell implements Outbox {
+  readonly self: ActorId
+  readonly factory: ActorFactory
+  readonly mailbox: Mailbox<Message>
+  readonly #host: CellHost
+  actor: Actor | undefined
+  /**
+   * The actor's state on this thread. It matches the placement table except during a move, when it is `moving` only on
+   * the thread that the actor leaves.
+   */
+  state: ActorState = ActorState.starting
+  /** Incremented at each crash and stop. Results of effects from an earlier epoch are dropped. */
+  effectEpoch = 0
+  /** See {@link ActorContext.incarnation}. */
+  incarnation = 0
+  /** The number of the newest request, starting at 1. */
+  #request = 0
+  /** The number of consecutive crashes and failed starts. */
+  attempt = 0
+  /** The time at which the current incarnation began to run. */
+  runningSince = 0
+  /** Whether the last `close` failed, or {@link ActorContext.mustRecover} was called, and no start has followed. */
+  isUnclosed = false
+  /** Whether the cell is in the run queue. */
+  queued = false
+  wantsTurnEnd = false
+  /** Cancels the scheduled restart. */
+  cancelRestart: (() => void) | undefined
+  /** Resolves when the last call of the factory has finished. Until then the factory may have files open. */
+  launching: Promise<void> | undefined
+  /** Resolves when the last `close` has finished. */
+  closing: Promise<void> | undefined
+  /** Settles the promise that `start` returned. */
+  onStarted: ((error?: Error) => void) | undefined
+  /** Posts the result of an effect to the actor. All effects of one incarnation share this function. */
+  post!: Post
+
+  constructor (self: ActorId, factory: ActorFactory, host: CellHost, mailboxMax: number) {
+    this.self = self
+    this.factory = factory
+    this.mailbox = new Mailbox(mailboxMax)
+    this.#host = host
+    this.nextIncarnation()
+  }
+
+  nextIncarnation (): number {
+    const effectEpoch = ++this.effectEpoch
+    this.post = message => this.#host.postTo(this, effectEpoch, message)
+    return effectEpoch
+  }
+
+  /**
+   * Returns the next correlation. A value repeats after a million requests or two thousand incarnations.
+   *
+   * ```
+   *  bit 30                20 19             0
+   *  | incarnation (11 bits) | request, from 1 |      31 bits, so V8 stores it as a small integer
+   * ```
+   */
+  nextCorrelation (): number {
+    this.#request = this.#request % requestsMax + 1
+    return (this.incarnation & incarnationMask) << requestBits | this.#request
+  }
+
+  tell (to: ActorId, message: Message): void {
+    this.#host.tellFrom(to, message)
+  }
+
+  ask (to: ActorId, body: Message, deadlineMs: number): number {
+    return this.#host.askFrom(this, to, body, deadlineMs)
+  }
+
+  timer (delayMs: number, message: Message): TimerId {
+    return this.#host.timerFrom(this, delayMs, message)
+  }
+
+  tick (periodMs: number, message: Message): TimerId {
+    return this.#host.tickFrom(this, periodMs, message)
+  }
+
+  cancel (timer: TimerId): void {
+    this.#host.cancelFrom(this, timer)
+  }
+
+  turnEnd (): void {
+    this.#host.turnEndFrom(this)
+  }
+
+  effect (effect: Effect): void {
+    this.#host.effectFrom(this, effect)
+  }
+}

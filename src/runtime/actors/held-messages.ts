@@ -1,0 +1,71 @@
+/**
+ * Holds the messages for actors that are moving to another thread, and releases them in order once the actor runs
+ * again. Messages are encoded, a deliberate copy, because the bytes they point to are borrowed. The total size is
+ * bounded, and messages that do not fit are rejected.
+ */
+import type { Message } from '../../base/effect.ts'
+import type { ActorId } from '../../base/ids.ts'
+import type { Codecs } from '../codec.ts'
+
+export interface HeldFrame {
+  readonly code: number
+  readonly bytes: Uint8Array
+}
+
+interface Queue {
+  readonly frames: HeldFrame[]
+  /** The time at which the held messages expire and are rejected. */
+  readonly deadline: number
+}
+
+export class HeldMessages {
+  readonly #codecs: Codecs
+  readonly #bytesMax: number
+  readonly #waitMs: number
+  readonly #queues = new Map<ActorId, Queue>()
+  #bytes = 0
+
+  constructor (codecs: Codecs, { bytesMax, waitMs }: { bytesMax: number, waitMs: number }) {
+    this.#codecs = codecs
+    this.#bytesMax = bytesMax
+    this.#waitMs = waitMs
+  }
+
+  get bytes (): number {
+    return this.#bytes
+  }
+
+  get isEmpty (): boolean {
+    return this.#queues.size === 0
+  }
+
+  /** Whether messages are held for actor `to`, so that a new one must queue behind them to keep the order. */
+  has (to: ActorId): boolean {
+    return this.#queues.has(to)
+  }
+
+  /** Returns false if the size limit is reached. */
+  push (to: ActorId, message: Message, now: number): boolean {
+    if (this.#bytes >= this.#bytesMax) return false
+    const frame = { code: this.#codecs.codeOf(message.kind), bytes: this.#codecs.encode(message) }
+    let queue = this.#queues.get(to)
+    if (queue === undefined) this.#queues.set(to, queue = { frames: [], deadline: now + this.#waitMs })
+    queue.frames.push(frame)
+    this.#bytes += frame.bytes.length
+    return true
+  }
+
+  /** Removes and yields the messages of every actor that `isReady` or whose deadline has passed, oldest first. */
+  *takeReady (
+    now: number,
+    isReady: (to: ActorId) => boolean
+  ): Generator<[to: ActorId, frames: readonly HeldFrame[], expired: boolean]> {
+    for (const [to, queue] of this.#queues) {
+      const ready = isReady(to)
+      if (!ready && now < queue.deadline) continue
+      this.#queues.delete(to)
+      for (const frame of queue.frames) this.#bytes -= frame.bytes.length
+      yield [to, queue.frames, !ready]
+    }
+  }
+}

@@ -1,0 +1,55 @@
+/**
+ * Tracks the actors that requested a message at the end of this turn. The thread's network actor is notified last, so
+ * that it can write the replies that the other actors send at their turn end.
+ */
+import type { ThreadIndex } from '../../base/ids.ts'
+import type { Cell } from './cell.ts'
+
+export class TurnEnds {
+  readonly #edge: number
+  #requested: Cell[] = []
+  #spare: Cell[] = []
+  #edgeRequested: Cell | undefined
+
+  /** The thread's network actor has the thread's index as its id. */
+  constructor (thread: ThreadIndex) {
+    this.#edge = thread
+  }
+
+  get isEmpty (): boolean {
+    return this.#requested.length === 0 && this.#edgeRequested === undefined
+  }
+
+  /** Requests a turn end. Repeated requests before the notification count as one. */
+  ask (cell: Cell): void {
+    if (cell.wantsTurnEnd) return
+    cell.wantsTurnEnd = true
+    if (cell.self as number === this.#edge) this.#edgeRequested = cell
+    else this.#requested.push(cell)
+  }
+
+  /**
+   * Notifies all requesting actors except the network actor. Requests made meanwhile go into the next round. Returns
+   * false if there was no actor to notify.
+   */
+  tellRound (tell: (cell: Cell) => void): boolean {
+    const requested = this.#requested
+    if (requested.length === 0) return false
+    this.#requested = this.#spare
+    for (let i = 0; i < requested.length; i++) this.#tell(requested[i]!, tell)
+    requested.length = 0
+    this.#spare = requested
+    return true
+  }
+
+  tellEdge (tell: (cell: Cell) => void): void {
+    const edge = this.#edgeRequested
+    this.#edgeRequested = undefined
+    if (edge !== undefined) this.#tell(edge, tell)
+  }
+
+  #tell (cell: Cell, tell: (cell: Cell) => void): void {
+    cell.wantsTurnEnd = false
+    tell(cell)
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * Manages a thread's links to all other threads, and decides when to wake sleeping peers.
+ *
+ * A turn without cross-thread traffic reads a single word, however many threads there are: the mail flag tells whether
+ * any peer has published, and only links that have sent something are published. The races on the flag are analysed in
+ * `docs/internals/decisions/0001-thread-per-core.md`.
+ */
+import type { Message } from '../../base/effect.ts'
+import type { ActorId, ThreadIndex } from '../../base/ids.ts'
+import type { Codecs } from '../codec.ts'
+import { Link, type LinkEnds, type LinkLimits } from './link.ts'
+import { SpillArea } from './spill-area.ts'
+import { mailWord } from './thread-words.ts'
+
+export interface LinksLimits extends LinkLimits {
+  /** The maximum number of busy turns by which waking a sleeping peer may be delayed. */
+  readonly ringDelayTurnsMax: number
+}
+
+export class Links {
+  readonly #links: (Link | undefined)[] = []
+  /** The link to each peer that was disconnected. Its spilled payloads must stay until the peer has exited. */
+  readonly #lost = new Map<ThreadIndex, Link>()
+  #spill: SpillArea | undefined
+  readonly #words: Int32Array
+  readonly #codecs: Codecs
+  readonly #limits: LinksLimits
+  /** The links with frames to publish, frames that wait for free space, or a peer to wake, in no particular order. */
+  #sending: Link[] = []
+  /** The number of turns for which published frames have waited for their receivers to be woken. */
+  #turnsSinceWakeUp = 0
+
+  /** @param words  the shared words of this thread */
+  constructor (words: Int32Array, codecs: Codecs, limits: LinksLimits) {
+    this.#words = words
+    this.#codecs = codecs
+    this.#limits = limits
+  }
+
+  get (thread: ThreadIndex): Link | undefined {
+    return this.#links[thread]
+  }
+
+  /** Connects a peer, or the replacement of one that has exited. */
+  connect (ends: LinkEnds): void {
+    this.disconnect(ends.thread)
+    this.#lost.get(ends.thread)?.discard()
+    this.#lost.delete(ends.thread)
+    this.#spill ??= ends.outgoingSpill && new SpillArea(ends.outgoingSpill)
+    this.#links[ends.thread] = new Link(ends, this.#codecs, this.#limits, link => this.#sending.push(link), this.#spill)
+    // The peer may have sent already, and a poll of the other rings may have cleared the flag that it set.
+    Atomics.store(this.#words, mailWord, 1)
+  }
+
+  disconnect (thread: ThreadIndex): void {
+    const lost = this.#links[thread]
+    if (lost !== undefined) this.#lost.set(thread, lost)
+    this.#links[thread] = undefined
+    this.#sending = this.#sending.filter(link => link.thread !== thread)
+  }
+
+  /**
+   * Returns whether a peer has published frames to this thread, or has freed ring space for a frame that waits to be
+   * sent. Call it only after this thread has set its 'sleeping' flag.
+   */
+  hasWork (): boolean {
+    return Atomics.load(this.#words, mailWord) === 1 || this.#sending.some(link => link.canGoOn())
+  }
+
+  /** Whether peers still have to be woken. The thread must not sleep until they are. */
+  get needsWakeUp (): boolean {
+    return this.#turnsSinceWakeUp > 0
+  }
+
+  /** Whether `has` holds for every thread that is connected. */
+  every (has: (thread: ThreadIndex) => boolean): boolean {
+    return this.#links.every((link, thread) => link === undefined || has(thread as ThreadIndex))
+  }
+
+  sum (count: (link: Link) => number): number {
+    return this.#links.reduce((sum, link) => sum + (link === undefined ? 0 : count(link)), 0)
+  }
+
+  /** Sends a system message to every peer thread, ignoring the limit on bytes that wait for a full ring. */
+  broadcast (to: ActorId, message: Message): void {
+    for (const link of this.#links) link?.send(to, message, true)
+  }
+
+  /** Delivers the incoming messages, and returns the number of frames read. */
+  receive (deliver: (to: ActorId, message: Message) => void): number {
+    if (Atomics.load(this.#words, mailWord) === 0) return 0
+    Atomics.store(this.#words, mailWord, 0)
+    let frames = 0
+    for (const link of this.#links) {
+      if (link === undefined || !link.hasIncoming) continue
+      frames += link.receive(deliver)
+      // A turn reads a limited number of frames per peer, and the peer will not set the flag again for the rest.
+      if (link.hasIncoming) Atomics.store(this.#words, mailWord, 1)
+    }
+    return frames
+  }
+
+  /**
+   * Makes the sent frames visible. Peers that are awake find them by polling. Waking a sleeping peer costs more than a
+   * turn, so a `busy` thread delays the doorbell for a few turns to batch more frames.
+   */
+  publish (busy: boolean): void {
+    const sending = this.#sending
+    let needsWakeUp = false
+    for (let i = 0; i < sending.length; i++) if (sending[i]!.publish()) needsWakeUp = true
+    if (needsWakeUp && busy && this.#turnsSinceWakeUp < this.#limits.ringDelayTurnsMax) {
+      this.#turnsSinceWakeUp++
+      return
+    }
+    this.#turnsSinceWakeUp = 0
+    for (let i = sending.length - 1; i >= 0; i--) {
+      if (!sending[i]!.settle()) continue
+      const last = sending.pop()!
+      if (i < sending.length) sending[i] = last
+    }
+  }
+}

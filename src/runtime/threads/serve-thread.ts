@@ -1,0 +1,167 @@
+/** The inside of a reactor thread. It is separate from thread.ts, so that the main thread loads no actor system. */
+import { flushCompileCache } from 'node:module'
+import { getHeapStatistics } from 'node:v8'
+import { MessageChannel, resourceLimits, type MessagePort } from 'node:worker_threads'
+import { ActorSystem } from '../actors/actor-system.ts'
+import { Codecs } from '../codec.ts'
+import { HeapGuard } from './heap-guard.ts'
+import { Placement } from '../actors/placement.ts'
+import type { ActorSpec, Program, RunningProgram, ThreadContext } from '../program.ts'
+import { afterRunningFor } from '../actors/scheduler.ts'
+import { collectStartGarbage, FirstRest } from './start-garbage.ts'
+import {
+  CallExpired,
+  expose,
+  remoteOf,
+  type SupervisorControl,
+  type ThreadControl,
+  transferred,
+  type WorkerData
+} from './thread-control.ts'
+import { ownTaskId } from './thread-times.ts'
+import { beatWord, closedWord, taskIdWord, utilizationWord } from '../rings/thread-words.ts'
+
+/** Runs inside the worker: loads the program and serves the supervisor's calls. */
+export async function serveThread (data: unknown, port: MessagePort): Promise<void> {
+  const { placer, ...init } = data as WorkerData
+  const { program } = await import(init.program) as { program: Program }
+  // The threads that start later then need not compile the same modules.
+  flushCompileCache()
+  const remote = remoteOf<SupervisorControl>(placer)
+  placer.unref()
+  let opening: Promise<RunningProgram> | undefined
+  let running: RunningProgram | undefined
+  const guard = new HeapGuard(resourceLimits.maxOldGenerationSizeMb! * 2 ** 20)
+  const system = new ActorSystem({
+    thread: init.thread,
+    placement: new Placement(init.placement),
+    codecs: new Codecs(program.codecs),
+    words: init.words,
+    links: init.links,
+    limits: init.limits,
+    onEvent: event => {
+      running?.onEvent?.(event)
+      // Only ending the thread reliably releases the actor's files. All its actors restart on the replacement thread.
+      if (event.kind === 'actor-close-late') {
+        throw new Error(`actor ${event.actor} did not close within ${event.closeMs} ms`)
+      }
+    },
+    onTurnEnd: now => guard.check(now)
+  })
+  const rest = new FirstRest(() => {
+    collectStartGarbage()
+    running?.rested?.()
+  })
+  startBeat(new Int32Array(init.words), init.beatMs, utilization => {
+    // A thread that waits for the others to load has most of its start ahead of it.
+    if (running !== undefined) rest.passed(init.beatMs, utilization)
+  })
+  const context: Omit<ThreadContext, 'init'> = {
+    system,
+    thread: init.thread,
+    threads: init.threads,
+    placer: {
+      place: async (name, spec, thread) => await within(init.placeMs, remote.place(name, spec, thread)),
+      remove: async name => await within(init.placeMs, remote.remove(name)),
+      move: async (name, thread) => await within(init.placeMs, remote.move(name, thread))
+    },
+    askMain: async <Result>(request: object) => await within(init.placeMs, remote.askMain(request)) as Result,
+    openPort: thread => {
+      const { port1, port2 } = new MessageChannel()
+      remote.passPort(transferred(port2), thread).catch(() => port1.close())
+      return port1
+    }
+  }
+  const control: ThreadControl = {
+    open: async programInit => {
+      opening = program.open({ ...context, init: programInit })
+      running = await opening
+    },
+    update: async programInit => (await opening)?.update?.(programInit),
+    ...actorControl(system, () => running!),
+    markEnd: async (id, to) => {
+      system.markEnd(id, to)
+    },
+    connect: async ends => {
+      system.connect(ends)
+    },
+    disconnect: async thread => {
+      system.disconnect(thread)
+    },
+    stats: async () => ({
+      thread: init.thread,
+      system: system.stats(),
+      heapUsedBytes: getHeapStatistics().used_heap_size,
+      program: running?.stats?.()
+    }),
+    setLogLevel: async level => {
+      running?.setLogLevel?.(level)
+    },
+    acceptPort: async accepted => {
+      if (running?.acceptPort === undefined) accepted.close()
+      else running.acceptPort(accepted)
+    },
+    drain: async () => {
+      await running?.drain?.()
+    },
+    close: async () => {
+      const clean = await system.close(() => Atomics.add(new Int32Array(init.words), closedWord, 1))
+      await running?.close?.()
+      return clean
+    }
+  }
+  expose(control, port)
+}
+
+function actorControl (
+  system: ActorSystem,
+  running: () => RunningProgram
+): Pick<ThreadControl, 'start' | 'stop' | 'leave'> {
+  return {
+    start: async (id, spec) => {
+      await system.start(id, factoryOf(running(), spec))
+    },
+    stop: async id => {
+      await system.stop(id)
+    },
+    leave: async id => {
+      await system.leave(id)
+    }
+  }
+}
+
+/** @throws if the program has no factory for the spec's type, which is a bug in the caller */
+export function factoryOf (program: RunningProgram, spec: ActorSpec): Parameters<ActorSystem['start']>[1] {
+  const factory = program.factories[spec.type]
+  if (factory === undefined) throw new Error(`unknown actor type: ${spec.type}`)
+  return async context => await factory(spec, context)
+}
+
+/** The beat runs on the event loop itself, so it stops when the loop does. */
+function startBeat (words: Int32Array, beatMs: number, onBeat: (utilization: number) => void): void {
+  let last = performance.eventLoopUtilization()
+  const beat = (): void => {
+    Atomics.add(words, beatWord, 1)
+    const now = performance.eventLoopUtilization()
+    const { utilization } = performance.eventLoopUtilization(now, last)
+    last = now
+    Atomics.store(words, utilizationWord, Math.round(utilization * 1000))
+    onBeat(utilization)
+  }
+  Atomics.store(words, taskIdWord, ownTaskId())
+  beat()
+  setInterval(beat, beatMs).unref()
+}
+
+async function within<T> (deadlineMs: number, work: Promise<T>): Promise<T> {
+  const late = Promise.withResolvers<never>()
+  const cancel = afterRunningFor(
+    deadlineMs,
+    () => late.reject(new CallExpired(`the supervisor did not respond within ${deadlineMs} ms`))
+  )
+  try {
+    return await Promise.race([work, late.promise])
+  } finally {
+    cancel()
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * Token buckets in shared memory, so that a rate holds for a whole broker however its work is spread over the threads.
+ * A bucket has three words: its balance in thousandths of a byte, the time up to which it has been refilled, and the
+ * total of all reservations. There is no lock, so a thread that dies cannot block the others.
+ */
+import type { Clock } from '../../base/clock.ts'
+
+const bucketCount = 1024
+/** Higher rates are no limit in practice, and could overflow the balance. */
+const bytesPerSecondMax = 2 ** 40
+
+export interface Bucket {
+  isSpent(): boolean
+  /** Takes bytes from the bucket, which may go into debt. A negative number is a refund. */
+  charge(bytes: number): void
+}
+
+export interface FairBucket extends Bucket {
+  /**
+   * Charges bytes in advance, and returns a function that tells whether everything before them is paid for. If threads
+   * polled {@link isSpent} instead, the one whose timer fires first would take every refill.
+   */
+  reserve(bytes: number): () => boolean
+}
+
+export const createBuckets = (): SharedArrayBuffer =>
+  new SharedArrayBuffer(3 * bucketCount * BigInt64Array.BYTES_PER_ELEMENT)
+
+export class SharedBuckets {
+  readonly #balances: BigInt64Array
+  readonly #refilledAtMs: BigInt64Array
+  readonly #reservedBytes: BigInt64Array
+  readonly #clock: Clock
+  readonly #burstMs: bigint
+
+  /** @param burstMs  unused budget accumulates for at most this long */
+  constructor (memory: SharedArrayBuffer, clock: Clock, burstMs: number) {
+    const words = new BigInt64Array(memory)
+    this.#balances = words.subarray(0, bucketCount)
+    this.#refilledAtMs = words.subarray(bucketCount, 2 * bucketCount)
+    this.#reservedBytes = words.subarray(2 * bucketCount)
+    this.#clock = clock
+    this.#burstMs = BigInt(Math.ceil(burstMs))
+  }
+
+  /**
+   * Returns the bucket of a key. Its debt is kept in bytes, so a new rate applies to the debt as well. Keys that differ
+   * by a multiple of {@link bucketCount} share a bucket.
+   */
+  bucket (key: number, bytesPerSecond: number): FairBucket {
+    const bucket = key % bucketCount
+    const rate = BigInt(Math.ceil(Math.min(bytesPerSecond, bytesPerSecondMax)))
+    return {
+      isSpent: () => {
+        this.#refill(bucket, rate)
+        return Atomics.load(this.#balances, bucket) <= 0n
+      },
+      charge: bytes => {
+        Atomics.sub(this.#balances, bucket, BigInt(bytes) * 1000n)
+      },
+      reserve: bytes => {
+        // Otherwise the time before the reservation would pay for it, beyond the burst.
+        this.#refill(bucket, rate)
+        Atomics.sub(this.#balances, bucket, BigInt(bytes) * 1000n)
+        const before = Atomics.add(this.#reservedBytes, bucket, BigInt(bytes))
+        return () => {
+          this.#refill(bucket, rate)
+          const since = Atomics.load(this.#reservedBytes, bucket) - before
+          return Atomics.load(this.#balances, bucket) + since * 1000n > 0n
+        }
+      }
+    }
+  }
+
+  #refill (bucket: number, rate: bigint): void {
+    const before = Atomics.load(this.#refilledAtMs, bucket)
+    const now = BigInt(Math.floor(this.#clock.monotonicMs()))
+    // Only the thread that advances the time adds the budget for that period.
+    if (now <= before || Atomics.compareExchange(this.#refilledAtMs, bucket, before, now) !== before) return
+    const earned = (now - before) * rate
+    const untilFull = this.#burstMs * rate - Atomics.load(this.#balances, bucket)
+    Atomics.add(this.#balances, bucket, earned < untilFull ? earned : untilFull)
+  }
+}

@@ -1,0 +1,573 @@
+/**
+ * The supervisor is the only task of the main thread. It starts the reactor threads with rings between each pair,
+ * places actors on them, watches the threads' beats and the process's memory, and replaces threads that die.
+ *
+ * A thread that is silent for too long is reported together with the actor it last ran, and then terminated. It is
+ * replaced only after its worker has exited, because until then one of its writes may still land. New rings then
+ * replace the old ones at both ends, a new worker starts, and the thread's actors restart on it.
+ */
+import { availableParallelism } from 'node:os'
+import type { MessagePort, ResourceLimits } from 'node:worker_threads'
+import { backOffMs } from '../../base/back-off.ts'
+import { systemClock } from '../../base/clock.ts'
+import type { ActorId, ThreadIndex } from '../../base/ids.ts'
+import { ActorNames } from '../actors/actor-names.ts'
+import { ActorState, actorsMax, createPlacement, Placement, threadsMax } from '../actors/placement.ts'
+import type { ActorSpec } from '../program.ts'
+import { meshSizesFor, RingMesh } from '../rings/ring-mesh.ts'
+import type { OnRuntimeEvent } from '../runtime-event.ts'
+import { afterRunningFor } from '../actors/scheduler.ts'
+import type { SystemLimits } from '../actors/system-options.ts'
+import { Thread, ThreadGone, type ThreadEnd } from './thread.ts'
+import {
+  CallExpired,
+  type RemoteControl,
+  type SupervisorControl,
+  type ThreadStats,
+  transferred
+} from './thread-control.ts'
+import { beatMsOf, ThreadWatch } from './thread-watch.ts'
+
+export const supervisorDefaults = {
+  ringFirstSequence: 0,
+  /** A thread is terminated if its heartbeat counter, which its event loop increments, stands still for this long. */
+  silentMs: 5000,
+  /** Above this resident size, the process's memory is reported and silent threads are terminated four times sooner. */
+  rssBytesMax: Infinity,
+  /** The timeout for quick control calls. */
+  callMs: 10_000,
+  /**
+   * The time that a terminated thread has to exit. Some loops cannot be interrupted; such a thread is reported as
+   * stuck.
+   */
+  terminateMs: 5000,
+  /**
+   * How many threads load the program at a time. More than one for each core would all be late together, and would each
+   * compile what they can otherwise take from the compile cache.
+   */
+  loadingMax: Math.max(2, availableParallelism()),
+  /** The timeout for loading the program on a thread, and again for opening it. */
+  openMs: 60_000,
+  /** The timeout for starting an actor, which may read a whole log first. */
+  startMs: 600_000,
+  /** The timeout for an actor to leave a thread. If it expires, the thread is terminated. */
+  leaveMs: 30_000,
+  /**
+   * The timeout for the first step of shutdown, which completes the requests in flight. The second step, which closes
+   * the actors, is abandoned when no actor closes for this long.
+   */
+  closeMs: 8000,
+  restartFirstMs: 50,
+  restartMsMax: 5000,
+  /** After a thread has run this long, its next crash counts as the first for the back-off and the restart limit. */
+  restartStableMs: 60_000,
+  restartAttemptsMax: 20
+}
+
+const closeCheckMs = 100
+
+export interface SupervisorOptions extends Partial<typeof supervisorDefaults> {
+  readonly threads: number
+  /** URL of a module that exports a `program`. */
+  readonly program: URL | string
+  /**
+   * Plain data for the program on each thread, or a promise of it. The threads load the program while it is pending.
+   */
+  readonly init: unknown
+  /**
+   * The spec of each thread's network actor, which has the thread's index as its id and starts before all other actors.
+   */
+  readonly edge?: ActorSpec
+  /** The size of each ring, a power of two, and of each spill area. {@link meshSizesFor} gives the defaults. */
+  readonly ringBytes?: number
+  readonly spillBytes?: number
+  readonly actorsMax?: number
+  readonly limits?: Partial<SystemLimits>
+  readonly resourceLimits?: ResourceLimits
+  readonly onEvent?: OnRuntimeEvent
+  /** Serves the threads' calls of `ThreadContext.askMain`. */
+  onRequest?(request: object): Promise<unknown>
+}
+
+/** The supervisor's record of an actor. */
+interface Placed {
+  readonly id: ActorId
+  readonly spec: ActorSpec
+  /** Whether the caller chose the thread. Such an actor does not count towards the thread's load. */
+  readonly given: boolean
+  thread: ThreadIndex
+  /** Whether the actor is being stopped. Until it has stopped, no other actor may start in its place. */
+  ending: boolean
+}
+
+/** The state of one thread index. It outlives the worker, which is replaced after a crash. */
+interface Slot {
+  readonly index: ThreadIndex
+  thread: Thread | undefined
+  /** Whether the thread accepts actors and calls. */
+  running: boolean
+  attempt: number
+  runningSince: number
+  givenUp: boolean
+}
+
+export class Supervisor implements SupervisorControl {
+  readonly placement: Placement
+  readonly #options: SupervisorOptions & typeof supervisorDefaults
+  readonly #onEvent: OnRuntimeEvent
+  readonly #slots: Slot[] = []
+  readonly #mesh: RingMesh
+  readonly #names: ActorNames
+  readonly #placed = new Map<ActorId, Placed>()
+  /** The last operation queued for each actor. It serializes the starts, moves and stops of that actor. */
+  readonly #last = new Map<ActorId, Promise<unknown>>()
+  #init: unknown
+  #watch: ThreadWatch | undefined
+  #started = false
+  #closing = false
+
+  private constructor (options: SupervisorOptions) {
+    this.#options = { ...supervisorDefaults, ...options }
+    this.#onEvent = options.onEvent ?? (() => {})
+    this.#mesh = new RingMesh({ ...meshSizesFor(options.threads), ...this.#options })
+    const slots = options.actorsMax ?? actorsMax
+    this.placement = new Placement(createPlacement(slots))
+    this.#names = new ActorNames({ first: options.threads, max: slots })
+  }
+
+  /**
+   * Starts all threads, and resolves when their programs and network actors run.
+   * @throws if one of them cannot start
+   */
+  static async start (options: SupervisorOptions): Promise<Supervisor> {
+    if (!(options.threads >= 1 && options.threads <= threadsMax)) {
+      throw new RangeError(`threads must be 1 to ${threadsMax}`)
+    }
+    const supervisor = new Supervisor(options)
+    try {
+      await supervisor.#startAll()
+    } catch (error) {
+      await supervisor.close()
+      throw error
+    }
+    return supervisor
+  }
+
+  get threads (): number {
+    return this.#options.threads
+  }
+
+  // ---- Actors
+
+  async place (name: string, spec: ActorSpec, thread?: ThreadIndex): Promise<ActorId> {
+    const id = this.#names.idOf(name)
+    await this.#serialize(id, async () => {
+      const former = this.#placed.get(id)
+      if (former?.ending === false) return
+      if (former !== undefined) await this.#endActor(former)
+      const placed = { id, spec, given: thread !== undefined, thread: thread ?? this.#leastLoaded(spec), ending: false }
+      if (this.#slots[placed.thread]?.givenUp !== false) {
+        throw new ThreadGone(`thread ${placed.thread} is down permanently`)
+      }
+      this.#placed.set(id, placed)
+      try {
+        await this.#startActor(placed)
+      } catch (error) {
+        // After a timeout the actor may still be starting on its thread, so it is stopped there.
+        await this.#endActor(placed).catch(() => {})
+        throw error
+      }
+    })
+    return id
+  }
+
+  /** @throws CallExpired  the actor has not stopped yet; another call waits for the same stop */
+  async remove (name: string): Promise<void> {
+    const id = this.#names.find(name)
+    if (id === undefined) return
+    await this.#serialize(id, async () => {
+      const placed = this.#placed.get(id)
+      if (placed === undefined) return
+      await this.#endActor(placed)
+      this.#names.retire(name)
+    })
+  }
+
+  async move (name: string, to: ThreadIndex): Promise<void> {
+    const id = this.#names.find(name)
+    if (id === undefined) return
+    await this.#serialize(id, async () => {
+      const placed = this.#placed.get(id)
+      if (placed === undefined || placed.ending || placed.thread === to || !this.#slots[to]!.running) return
+      await this.#moveActor(placed, to)
+    })
+  }
+
+  /** Returns the thread on which an actor is placed, if any. */
+  threadOf (name: string): ThreadIndex | undefined {
+    const id = this.#names.find(name)
+    return id === undefined ? undefined : this.#placed.get(id)?.thread
+  }
+
+  // ---- Threads
+
+  /** Returns the statistics of each running thread. A thread that does not respond in time is omitted. */
+  async stats (): Promise<ThreadStats[]> {
+    const requested = this.#slots.filter(slot => slot.running).map(async ({ index }) => {
+      return await this.#call(index, this.#options.callMs, control => control.stats()).catch(() => undefined)
+    })
+    return (await Promise.all(requested)).filter(stats => stats !== undefined)
+  }
+
+  async passPort (port: MessagePort, thread: ThreadIndex): Promise<void> {
+    if (this.#slots[thread]?.running !== true) return port.close()
+    await this.#call(thread, this.#options.callMs, control => control.acceptPort(transferred(port)))
+      .catch(() => port.close())
+  }
+
+  async setLogLevel (level: string): Promise<void> {
+    await this.#onAll(this.#options.callMs, control => control.setLogLevel(level))
+  }
+
+  /** Replaces the program's `init` on all threads, including those that are starting or will replace a thread. */
+  async update (init: unknown): Promise<void> {
+    this.#init = init
+    // A call that times out stays in the thread's queue, and a thread that exits is replaced with the new data.
+    await Promise.allSettled(
+      this.#slots.map(async ({ index }) =>
+        await this.#call(index, this.#options.callMs, control => control.update(init))
+      )
+    )
+  }
+
+  /**
+   * Shuts down in two steps: all threads complete their requests in flight, then all close their actors. Threads that
+   * make no progress are terminated.
+   * @returns whether all actors have closed without an error
+   */
+  async close (): Promise<boolean> {
+    if (this.#closing) return false
+    this.#closing = true
+    this.#watch?.close()
+    await this.#onAll(this.#options.closeMs, control => control.drain())
+    const clean = await this.#closeActors()
+    await Promise.all(this.#slots.map(async ({ thread }) => {
+      if (thread !== undefined) await this.#terminate(thread)
+    }))
+    return clean
+  }
+
+  /** Closes all actors. That may take long, as each has files to sync, so it times out only when progress stops. */
+  async #closeActors (): Promise<boolean> {
+    const { closeMs, startMs } = this.#options
+    // The actors of a thread that is being replaced are not closed.
+    const ended = Promise.all(
+      this.#slots.map(async ({ index, running }) =>
+        running && await this.#call(index, startMs, control => control.close()).catch(() => false)
+      )
+    )
+    return await new Promise<boolean>(resolve => {
+      let [closed, idleMs] = [-1, 0]
+      // Count checks instead of elapsed time, because this thread cannot observe progress while it is stalled.
+      const watch = setInterval(() => {
+        const actors = this.#slots.reduce((sum, { thread }) => sum + (thread?.closedActors ?? 0), 0)
+        idleMs = actors > closed ? 0 : idleMs + closeCheckMs
+        if (actors > closed) this.#onEvent({ kind: 'actors-closed', actors })
+        closed = actors
+        if (idleMs >= closeMs) end(false)
+      }, closeCheckMs)
+      const end = (clean: boolean): void => {
+        clearInterval(watch)
+        resolve(clean)
+      }
+      ended.then(results => end(results.every(clean => clean)))
+    })
+  }
+
+  async askMain (request: object): Promise<unknown> {
+    return await this.#options.onRequest?.(request)
+  }
+
+  // ---- Starting threads
+
+  async #startAll (): Promise<void> {
+    const { threads } = this.#options
+    for (let index = 0; index < threads; index++) {
+      this.#slots.push({
+        index: index as ThreadIndex,
+        thread: undefined,
+        running: false,
+        attempt: 0,
+        runningSince: Infinity,
+        givenUp: false
+      })
+    }
+    const loading = this.#inTurns(async slot => {
+      this.#spawn(slot)
+      // A thread responds to its first call when it has loaded the program.
+      await this.#call(slot.index, this.#options.openMs, control => control.stats())
+    })
+    const [init] = await Promise.all([this.#options.init, loading])
+    this.#init = init
+    await this.#inTurns(async slot => await this.#open(slot))
+    await Promise.all(this.#slots.map(async slot => await this.#startEdge(slot)))
+    if (this.#slots.some(slot => slot.thread === undefined)) {
+      throw new ThreadGone('a thread ended while the others started')
+    }
+    this.#started = true
+    for (const slot of this.#slots) this.#becomeRunning(slot)
+    const { silentMs, rssBytesMax } = this.#options
+    this.#watch = new ThreadWatch({
+      silentMs,
+      rssBytesMax,
+      onEvent: this.#onEvent,
+      threads: () => this.#slots.flatMap(({ running, thread }) => running && thread !== undefined ? [thread] : []),
+      onSilent: thread => {
+        this.#lose(this.#slots[thread.thread]!)
+        this.#terminate(thread)
+      }
+    })
+  }
+
+  /** Runs a step of the start on all threads, `loadingMax` at a time. */
+  async #inTurns (step: (slot: Slot) => Promise<void>): Promise<void> {
+    const waiting = [...this.#slots]
+    await Promise.all(Array.from({ length: this.#options.loadingMax }, async () => {
+      while (waiting.length > 0 && !this.#closing) await step(waiting.shift()!)
+    }))
+  }
+
+  #spawn (slot: Slot): void {
+    const { threads, program, limits = {}, resourceLimits, silentMs, startMs } = this.#options
+    slot.thread = new Thread(
+      {
+        thread: slot.index,
+        threads,
+        placement: this.placement.shared,
+        words: this.#mesh.wordsOf(slot.index),
+        links: this.#mesh.allEndsOf(slot.index),
+        program: String(program),
+        beatMs: beatMsOf(silentMs),
+        placeMs: startMs,
+        limits
+      },
+      this,
+      resourceLimits
+    )
+    slot.runningSince = Infinity
+    const { thread } = slot
+    thread.exited.then(end => this.#onExit(slot, thread, end))
+  }
+
+  async #open (slot: Slot): Promise<void> {
+    await this.#call(slot.index, this.#options.openMs, control => control.open(this.#init))
+  }
+
+  #becomeRunning (slot: Slot): void {
+    slot.running = true
+    slot.runningSince = systemClock.monotonicMs()
+  }
+
+  async #startEdge ({ index }: Slot): Promise<void> {
+    const spec = this.#options.edge
+    if (spec === undefined) return
+    const placed: Placed = { id: index as number as ActorId, spec, given: true, thread: index, ending: false }
+    this.#placed.set(placed.id, placed)
+    await this.#call(index, this.#options.startMs, control => control.start(placed.id, spec))
+  }
+
+  // ---- Watching and replacing threads
+
+  /** Terminates a thread, whatever it is doing. Resolves when the thread has exited or turned out to be stuck. */
+  async #terminate (thread: Thread): Promise<void> {
+    const stuck = Promise.withResolvers<void>()
+    const cancel = afterRunningFor(this.#options.terminateMs, () => {
+      this.#onEvent({ kind: 'thread-stuck', thread: thread.thread, actor: thread.currentActor })
+      stuck.resolve()
+    })
+    thread.terminate()
+    await Promise.race([thread.exited, stuck.promise])
+    cancel()
+  }
+
+  /** Marks a thread's actors as unreachable and disconnects its peers, so that no request waits for those actors. */
+  #lose (slot: Slot): void {
+    slot.running = false
+    for (const placed of this.#placed.values()) {
+      if (placed.thread === slot.index) {
+        this.placement.set(
+          placed.id,
+          slot.index,
+          slot.givenUp || placed.ending ? ActorState.dead : ActorState.restarting
+        )
+      }
+    }
+    if (this.#closing) return
+    for (const other of this.#slots) {
+      if (other !== slot && other.running) {
+        this.#call(other.index, this.#options.callMs, control => control.disconnect(slot.index)).catch(ignoreGone)
+      }
+    }
+  }
+
+  #onExit (slot: Slot, thread: Thread, { code, error }: ThreadEnd): void {
+    slot.thread = undefined
+    if (this.#closing) return
+    this.#onEvent({ kind: 'thread-exited', thread: slot.index, code, actor: thread.currentActor, error })
+    // If a thread dies during the initial startup, `start` fails and its caller handles that.
+    if (!this.#started) return
+    if (systemClock.monotonicMs() - slot.runningSince >= this.#options.restartStableMs) slot.attempt = 0
+    slot.attempt++
+    slot.givenUp = slot.attempt > this.#options.restartAttemptsMax
+    this.#lose(slot)
+    if (slot.givenUp) {
+      this.#onEvent({ kind: 'thread-given-up', thread: slot.index, attempt: slot.attempt })
+      return
+    }
+    const delayMs = backOffMs(
+      { firstMs: this.#options.restartFirstMs, msMax: this.#options.restartMsMax },
+      slot.attempt
+    )
+    setTimeout(() => {
+      if (this.#closing) return
+      this.#replace(slot).catch(() => {
+        if (slot.thread !== undefined) this.#terminate(slot.thread)
+      })
+    }, delayMs)
+  }
+
+  async #replace (slot: Slot): Promise<void> {
+    this.#mesh.renew(slot.index)
+    this.#spawn(slot)
+    const { thread } = slot
+    const connected = this.#slots.map(async other => {
+      // A thread that is still starting handles this call later. A dead thread gets the rings when it is replaced.
+      if (other !== slot && other.thread !== undefined) {
+        await other.thread.call(
+          this.#options.openMs,
+          control => control.connect(this.#mesh.endsOf(other.index, slot.index))
+        ).catch(ignoreGone)
+      }
+    })
+    await Promise.all(connected)
+    await this.#open(slot)
+    await this.#startEdge(slot)
+    if (slot.thread !== thread) return
+    // From here on, `place` itself starts the actors that it puts on this thread.
+    this.#becomeRunning(slot)
+    const actors = [...this.#placed.values()].filter(placed =>
+      placed.thread === slot.index && !placed.ending && placed.id >= this.#options.threads
+    )
+    this.#onEvent({ kind: 'thread-replaced', thread: slot.index, attempt: slot.attempt, actors: actors.length })
+    for (const placed of actors) {
+      this.#serialize(placed.id, async () => {
+        if (
+          this.#placed.get(placed.id) === placed && !placed.ending && placed.thread === slot.index &&
+          slot.thread === thread
+        ) await this.#startActor(placed)
+      }).catch(error => this.#onEvent({ kind: 'actor-lost', actor: placed.id, error }))
+    }
+  }
+
+  // ---- Starting and moving actors
+
+  /**
+   * Starts an actor on its thread. Does nothing while the thread is being replaced, as the replacement starts all its
+   * actors.
+   */
+  async #startActor ({ id, spec, thread }: Placed): Promise<void> {
+    if (!this.#slots[thread]!.running) return
+    await this.#call(thread, this.#options.startMs, control => control.start(id, spec)).catch(ignoreGone)
+  }
+
+  /**
+   * Stops an actor on its thread. The record is kept until the actor has stopped or its thread has exited, because no
+   * other incarnation may run while this one still opens or closes files.
+   */
+  async #endActor (placed: Placed): Promise<void> {
+    const { id, thread } = placed
+    placed.ending = true
+    await this.#call(thread, this.#options.callMs * 2, control => control.stop(id)).catch(ignoreGone)
+    this.#placed.delete(id)
+    this.placement.set(id, thread, ActorState.dead)
+  }
+
+  /**
+   * Stops an actor on its thread and starts it on another.
+   *
+   * Once the placement table shows `moving`, every thread holds its messages for the actor, and sends an end mark
+   * through its ring to the old thread. When all marks have arrived, all earlier messages have been received. The actor
+   * then closes, starts on the new thread, and receives the held messages there.
+   */
+  async #moveActor (placed: Placed, to: ThreadIndex): Promise<void> {
+    const { id, thread: from } = placed
+    const { leaveMs } = this.#options
+    this.placement.set(id, from, ActorState.moving)
+    const left = this.#call(from, leaveMs, control => control.leave(id))
+    const marked = this.#slots.map(async ({ index, thread }) => {
+      // A thread that is still starting may already have rings to the old thread, so it must send an end mark too.
+      // Failures are ignored, because the old thread does not wait for the mark of a thread that has died.
+      if (thread !== undefined && index !== from) {
+        await this.#call(index, leaveMs, control => control.markEnd(id, from)).catch(() => {})
+      }
+    })
+    try {
+      await Promise.all([left, ...marked])
+    } catch (error) {
+      // A thread on which the move got stuck is replaced, and the actor restarts with it.
+      const { thread } = this.#slots[from]!
+      if (error instanceof CallExpired && thread !== undefined) this.#terminate(thread)
+      throw error
+    }
+    placed.thread = to
+    this.placement.set(id, to, ActorState.moving)
+    await this.#startActor(placed)
+  }
+
+  #leastLoaded ({ family }: ActorSpec): ThreadIndex {
+    const actors = this.#slots.map(() => 0)
+    const relatives = this.#slots.map(() => 0)
+    for (const { thread, given, spec } of this.#placed.values()) {
+      if (!given) actors[thread]!++
+      if (family !== undefined && spec.family === family) relatives[thread]!++
+    }
+    // The load is the number of actors, weighted up to double by the thread's utilization. It counts idle actors like
+    // busy ones and could put a whole topic on one thread, so it only breaks ties between the threads with the fewest
+    // actors of this family.
+    const load = ({ index, thread }: Slot): number => (actors[index]! + 1) * (1 + thread!.utilization)
+    const [best] = this.#slots.filter(slot => slot.running).sort((a, b) =>
+      relatives[a.index]! - relatives[b.index]! || load(a) - load(b)
+    )
+    if (best === undefined) throw new ThreadGone('no thread is running')
+    return best.index
+  }
+
+  // ---- Calls
+
+  async #call<T> (index: ThreadIndex, deadlineMs: number, work: (control: RemoteControl) => Promise<T>): Promise<T> {
+    const { thread } = this.#slots[index]!
+    if (thread === undefined) throw new ThreadGone(`thread ${index} is being replaced`)
+    return await thread.call(deadlineMs, work)
+  }
+
+  async #onAll (deadlineMs: number, work: (control: RemoteControl) => Promise<void>): Promise<void> {
+    await Promise.all(this.#slots.map(async ({ index, running }) => {
+      if (running) await this.#call(index, deadlineMs, work).catch(() => {})
+    }))
+  }
+
+  async #serialize (id: ActorId, work: () => Promise<void>): Promise<void> {
+    const turn = (this.#last.get(id) ?? Promise.resolve()).then(work)
+    const settled = turn.catch(() => {})
+    this.#last.set(id, settled)
+    settled.then(() => {
+      if (this.#last.get(id) === settled) this.#last.delete(id)
+    })
+    await turn
+  }
+}
+
+/** Ignores {@link ThreadGone}, because `#onExit` handles the exit of a thread. */
+function ignoreGone (error: unknown): void {
+  if (!(error instanceof ThreadGone)) throw error
+}

@@ -1,0 +1,94 @@
+/** Watches the threads' beats and the memory use of the process. */
+import { systemClock } from '../../base/clock.ts'
+import { residentBytes } from '../../base/metrics/resident-memory.ts'
+import type { OnRuntimeEvent } from '../runtime-event.ts'
+import { starvedMs, type ThreadTimes } from './thread-times.ts'
+import type { Thread } from './thread.ts'
+
+export interface ThreadWatchOptions {
+  /** A thread whose beat stops for this long counts as silent. Time in which it waits for a core does not count. */
+  readonly silentMs: number
+  /** Above this resident size, the process's memory is reported and threads count as silent four times sooner. */
+  readonly rssBytesMax: number
+  readonly onEvent: OnRuntimeEvent
+  /** Returns the threads that should be beating now. */
+  readonly threads: () => readonly Thread[]
+  readonly onSilent: (thread: Thread) => void
+}
+
+const checksPerSilence = 5
+const beatsPerCheck = 2
+/** Waiting for a core stretches the allowed silence by at most this factor. */
+const stretchMax = 12
+
+/** The last value seen of a thread's heartbeat counter, and what has happened since it was first seen. */
+interface Seen {
+  readonly beat: number
+  since: number
+  starvedMs: number
+  /** Read only while the beat stands still. */
+  times?: ThreadTimes | undefined
+}
+
+/** How often a thread must beat. */
+export function beatMsOf (silentMs: number): number {
+  return silentMs / checksPerSilence / beatsPerCheck
+}
+
+export class ThreadWatch {
+  readonly #options: ThreadWatchOptions
+  readonly #checkIntervalMs: number
+  readonly #timer: NodeJS.Timeout
+  #seen = new Map<Thread, Seen>()
+  #checkedAt = systemClock.monotonicMs()
+  #memoryHigh = false
+
+  constructor (options: ThreadWatchOptions) {
+    this.#options = options
+    this.#checkIntervalMs = options.silentMs / checksPerSilence
+    this.#timer = setInterval(() => this.#check(), this.#checkIntervalMs)
+  }
+
+  close (): void {
+    clearInterval(this.#timer)
+  }
+
+  #check (): void {
+    const { onEvent, onSilent, silentMs, threads } = this.#options
+    const now = systemClock.monotonicMs()
+    const elapsedMs = now - this.#checkedAt
+    // If this thread was stalled itself, an unchanged beat says nothing about that time. Earlier silence still
+    // counts, or a busy machine could hide an endless loop for ever.
+    const late = elapsedMs > this.#checkIntervalMs * 2
+    this.#checkedAt = now
+    const silentMsMax = silentMs / (this.#isMemoryHigh() ? 4 : 1)
+    const seen = new Map<Thread, Seen>()
+    for (const thread of threads()) {
+      const before = this.#seen.get(thread)
+      const { beat } = thread
+      const isStill = before?.beat === beat
+      seen.set(thread, isStill ? before : { beat, since: now, starvedMs: 0 })
+      if (!isStill) continue
+      const { since, times } = before
+      before.times = thread.readTimes()
+      if (late) {
+        before.since += elapsedMs
+        continue
+      }
+      before.starvedMs += starvedMs(times, before.times, elapsedMs)
+      if (now - since < Math.min(silentMsMax + before.starvedMs, silentMsMax * stretchMax)) continue
+      onEvent({ kind: 'thread-silent', thread: thread.thread, silentMs: now - since, actor: thread.currentActor })
+      onSilent(thread)
+    }
+    this.#seen = seen
+  }
+
+  #isMemoryHigh (): boolean {
+    const { onEvent, rssBytesMax } = this.#options
+    const rssBytes = residentBytes()
+    const high = rssBytes > rssBytesMax
+    if (high && !this.#memoryHigh) onEvent({ kind: 'memory-high', rssBytes, rssBytesMax })
+    this.#memoryHigh = high
+    return high
+  }
+}

@@ -1,0 +1,135 @@
+/** The supervisor's handle of a reactor thread. Every call is raced against a deadline and the worker's exit. */
+import { getCompileCacheDir } from 'node:module'
+import { dirname } from 'node:path'
+import { MessageChannel, Worker, type ResourceLimits } from 'node:worker_threads'
+import type { ActorId, ThreadIndex } from '../../base/ids.ts'
+import { afterRunningFor } from '../actors/scheduler.ts'
+import {
+  CallExpired,
+  expose,
+  type RemoteControl,
+  remoteOf,
+  type SupervisorControl,
+  type ThreadControl,
+  type ThreadInit,
+  type WorkerData
+} from './thread-control.ts'
+import { type ThreadTimes, threadTimes } from './thread-times.ts'
+import { beatWord, closedWord, currentActorWord, taskIdWord, utilizationWord } from '../rings/thread-words.ts'
+
+/** The called thread exited before or during the call. */
+export class ThreadGone extends Error {
+  override name = 'ThreadGone'
+}
+
+export interface ThreadEnd {
+  readonly code: number
+  readonly error: Error | undefined
+}
+
+export class Thread {
+  readonly thread: ThreadIndex
+  /** Resolves when the worker has exited. After that none of its code runs, and none of its writes can land. */
+  readonly exited: Promise<ThreadEnd>
+  readonly #worker: Worker
+  readonly #control: RemoteControl
+  readonly #words: Int32Array
+  /**
+   * The callbacks that fail the calls in flight when the worker exits. A `Promise.race` of each call against `exited`
+   * would leak, because that long-lived promise would retain every race.
+   */
+  readonly #callsInFlight = new Set<(error: Error) => void>()
+  #gone = false
+  #error: Error | undefined
+
+  constructor (init: ThreadInit, placer: SupervisorControl, limits?: ResourceLimits) {
+    this.thread = init.thread
+    this.#words = new Int32Array(init.words)
+    const { port1, port2 } = new MessageChannel()
+    expose(placer, port1)
+    // The ports must not keep a process alive whose worker has ended.
+    port1.unref()
+    const workerData: WorkerData = { ...init, placer: port2 }
+    // The environment variable enables the compile cache for the worker's very first module.
+    const compileCache = getCompileCacheDir()
+    const env = compileCache === undefined ? process.env : { ...process.env, NODE_COMPILE_CACHE: dirname(compileCache) }
+    this.#worker = new Worker(entryUrl('thread-entry'), {
+      workerData,
+      env,
+      transferList: [port2],
+      name: `reactor-${init.thread}`,
+      ...(limits === undefined ? {} : { resourceLimits: limits })
+    })
+    this.#control = remoteOf<ThreadControl>(this.#worker)
+    this.#worker.on('error', error => {
+      this.#error = error instanceof Error ? error : new Error(String(error))
+    })
+    this.exited = new Promise(resolve => this.#worker.once('exit', code => {
+      this.#gone = true
+      port1.close()
+      for (const end of this.#callsInFlight) end(new ThreadGone(`thread ${this.thread} ended`, { cause: this.#error }))
+      this.#callsInFlight.clear()
+      resolve({ code, error: this.#error })
+    }))
+  }
+
+  /** A counter that rises as long as the thread's event loop runs. */
+  get beat (): number {
+    return Atomics.load(this.#words, beatWord)
+  }
+
+  readTimes (): ThreadTimes | undefined {
+    return threadTimes(Atomics.load(this.#words, taskIdWord))
+  }
+
+  /** The actor that runs now or ran last, or -1. */
+  get currentActor (): ActorId | -1 {
+    return Atomics.load(this.#words, currentActorWord) as ActorId | -1
+  }
+
+  /** The number of actors that the thread has closed during shutdown. */
+  get closedActors (): number {
+    return Atomics.load(this.#words, closedWord)
+  }
+
+  /** Share of the last beat interval in which the thread was busy: 0 to 1. */
+  get utilization (): number {
+    return Atomics.load(this.#words, utilizationWord) / 1000
+  }
+
+  /**
+   * Calls the thread.
+   * @throws ThreadGone  the thread exited before it responded
+   * @throws CallExpired  the thread did not respond within `deadlineMs`
+   */
+  async call<T> (deadlineMs: number, work: (control: RemoteControl) => Promise<T>): Promise<T> {
+    if (this.#gone) throw new ThreadGone(`thread ${this.thread} ended`, { cause: this.#error })
+    return await new Promise<T>((resolve, reject) => {
+      const end = (error: Error): void => {
+        cancel()
+        this.#callsInFlight.delete(end)
+        reject(error)
+      }
+      const cancel = afterRunningFor(
+        deadlineMs,
+        () => end(new CallExpired(`thread ${this.thread} did not respond within ${deadlineMs} ms`))
+      )
+      this.#callsInFlight.add(end)
+      work(this.#control).then(value => {
+        cancel()
+        this.#callsInFlight.delete(end)
+        resolve(value)
+      }, end)
+    })
+  }
+
+  /** Terminates the thread, whatever it is doing. {@link exited} reports the result. */
+  terminate (): void {
+    this.#worker.terminate().catch(() => {})
+  }
+}
+
+/** Returns the URL of a sibling module, with this file's extension: `.ts` in a checkout, `.js` in a build. */
+export function entryUrl (name: string): URL {
+  return new URL(`./${name}${import.meta.url.slice(import.meta.url.lastIndexOf('.'))}`, import.meta.url)
+}
