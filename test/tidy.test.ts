@@ -222,6 +222,7 @@ const testSupport: ReadonlySet<string> = new Set<string>([])
 
 const linesMax = 700
 const columnsMax = 120
+const looseFilesMax = 30
 const sources = globSync('src/**/*.{ts,tsx}').map(path => path.replaceAll('\\', '/')).sort()
 const text = new Map(sources.map(path => [path, readFileSync(path, 'utf8')]))
 
@@ -445,6 +446,11 @@ t.test('no source file is too long', async t => {
     const lines = readFileSync(path, 'utf8').split('\n').length - 1
     t.ok(lines <= linesMax, `${path} has ${lines} lines, at most ${linesMax}`)
   }
+})
+
+t.test('no folder is crowded, apart from the list of APIs', async t => {
+  const crowded = [...Map.groupBy(sources, dirname)].filter(([, files]) => files.length > looseFilesMax)
+  t.same(crowded.map(([folder]) => folder), ['src/protocol/apis'])
 })
 
 t.test('no file holds what belongs to one machine or to later', async t => {
