@@ -20,14 +20,19 @@ export function textOf (page: string): string {
     .replace(/<!-- ([^:\n]+): begin \(npm run [^]*?<!-- \1: end -->/g, block => block.replace(/.+/g, ''))
 }
 
-/** The fenced blocks of a page that are in one of these languages. */
+/** The fenced blocks of a page that are in one of these languages, or all if none is given. */
 export function blocksOf (page: string, ...languages: string[]): Block[] {
   const text = textOf(page)
   return Array.from(text.matchAll(/^( *)```(\w*)\n([^]*?)^\1```/gm), ({ 1: indent, 2: language, 3: code, index }) => ({
     language: language!,
     code: code!.replace(new RegExp(`^${indent}`, 'gm'), ''),
     place: `${page}:${text.slice(0, index).split('\n').length}`
-  })).filter(({ language }) => languages.includes(language))
+  })).filter(({ language }) => languages.length === 0 || languages.includes(language))
+}
+
+/** The name under which a reader saves the block, if its first line is a comment with a file name. */
+export function fileNameOf ({ code }: Block): string | undefined {
+  return /^(?:\/\/|#) ([\w./-]+\.\w+)\n/.exec(code)?.[1]
 }
 
 /** The commands of a `console` block, each with the output that the page shows. */

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { modules } from '../../scripts/reference/pages.ts'
 import { PublicTypes } from '../../scripts/reference/public-types.ts'
-import { blocksOf, pages, root } from './pages.ts'
+import { blocksOf, fileNameOf, pages, root } from './pages.ts'
 
 process.chdir(root)
 
@@ -34,17 +34,18 @@ declare function invoiceOf (value: Buffer | null): Buffer
 `
 
 /** What the compiler says of files in a strict project. */
-function errorsIn (t: Test, files: Readonly<Record<string, string>>): string {
+function errorsIn (t: Test, files: Readonly<Record<string, string | Record<string, string>>>): string {
   const directory = t.testdir({
     ...files,
     'tsconfig.json': JSON.stringify({
       extends: join(root, 'tsconfig.json'),
       compilerOptions: {
         ...{ rewriteRelativeImportExtensions: false, noUnusedLocals: false, noUnusedParameters: false },
+        ...{ allowImportingTsExtensions: true },
         ...{ checkJs: true, moduleDetection: 'force', typeRoots: [join(root, 'node_modules/@types')] },
         paths: { ringmq: [join(root, 'src/index.ts')], 'ringmq/*': [join(root, 'src/*/index.ts')] }
       },
-      include: ['*.ts', '*.js']
+      include: ['**/*']
     })
   })
   const { status, stdout, stderr } = spawnSync(process.execPath, [
@@ -107,12 +108,14 @@ export const same = (quoted: Required<Actor<Message>>, real: Required<RealActor>
 }
 
 t.test('every example of the manual compiles', async t => {
-  const files = pages.flatMap(page =>
-    blocksOf(page, 'js', 'ts').map(({ place, language, code }) => [
-      `${place.replace(/\W/g, '-')}.${language}`,
-      frames[page]?.(code) ?? code
-    ])
-  )
-  t.ok(files.length > 20)
+  // The programs of a page import each other, so each page gets a folder.
+  const files = pages.map(page => [
+    page.replace(/\W/g, '-'),
+    Object.fromEntries(blocksOf(page, 'js', 'ts').map(block => [
+      fileNameOf(block) ?? `line-${block.place.split(':')[1]}.${block.language}`,
+      frames[page]?.(block.code) ?? block.code
+    ]))
+  ] as const)
+  t.ok(files.flatMap(([, programs]) => Object.keys(programs)).length > 20)
   t.equal(errorsIn(t, { ...Object.fromEntries(files), 'surroundings.d.ts': manualSurroundings }), '')
 })
