@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- addresses [--rows java,librdkafka,franz-go,kafkajs,platformatic]`: what `--thread-addresses` brings
+ * `npm run bench addresses [-- --rows java,librdkafka,franz-go,kafkajs,platformatic]`: what `--thread-addresses` brings
  * with the clients that users have. Each client produces messages of 1 KiB to 8 partitions of three brokers, which take
  * turns in each round.
  */

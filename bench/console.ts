@@ -1,5 +1,5 @@
 /**
- * `npm run bench:console [-- --rows list,producer,memory --smoke]`: how fast the console shows a long list, and what it
+ * `npm run bench console [-- --rows list,producer,memory --smoke]`: how fast the console shows a long list, and what it
  * costs a producer and an idle broker. Each row starts its own brokers as `npm start` does, without fsync.
  */
 import { spawn } from 'node:child_process'

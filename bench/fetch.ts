@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- fetch`: 1 KiB messages from the start of 1 and 8 partitions in answers of 64 KiB to 1 MiB, beside
+ * `npm run bench fetch`: 1 KiB messages from the start of 1 and 8 partitions in answers of 64 KiB to 1 MiB, beside
  * the limit.
  */
 import { runBeside, type Step } from './beside.ts'

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- job-features`: jobs with results, flows and schedules, through the job library beside BullMQ on
+ * `npm run bench job-features`: jobs with results, flows and schedules, through the job library beside BullMQ on
  * Redis. Both servers sync before they respond. The CPU time is that of the server and this process together.
  */
 import { setTimeout as sleep } from 'node:timers/promises'

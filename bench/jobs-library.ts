@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- jobs-library`: how many jobs one program puts, reserves and deletes with the job library, in each
+ * `npm run bench jobs-library`: how many jobs one program puts, reserves and deletes with the job library, in each
  * of its storages, and the CPU time of the program and the storage's server together. Each step waits until a power
  * loss cannot take it any more, except in memory.
  */

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- jobs`: what a job costs in the queue, and how many go through it when each step is synced, beside
+ * `npm run bench jobs`: what a job costs in the queue, and how many go through it when each step is synced, beside
  * beanstalkd and BullMQ.
  */
 import { benchOptions, printResults, type Result, Results, settleDisk, summary, wants } from './harness.ts'

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- latency`: from produce to a long-polling consumer at 1,000 messages of 1 KiB a second, beside the
+ * `npm run bench latency`: from produce to a long-polling consumer at 1,000 messages of 1 KiB a second, beside the
  * limit.
  */
 import { runBeside } from './beside.ts'

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- one-partition`: one busy partition on a broker of 2 threads and on one of 32. The threads that have
+ * `npm run bench one-partition`: one busy partition on a broker of 2 threads and on one of 32. The threads that have
  * nothing to do must not slow the one that has, for instance by taking their share of its budgets.
  */
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- ordered`: what order and deduplication cost a message, in CPU time of client and broker together.
+ * `npm run bench ordered`: what order and deduplication cost a message, in CPU time of client and broker together.
  * In each round, producers with and without it send the same messages to one broker, one after the other. And what many
  * message groups cost.
  */

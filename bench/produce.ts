@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- produce`: one-record requests at 1 to 64 connections, and batches of 16 KiB and 1 MiB, beside the
+ * `npm run bench produce`: one-record requests at 1 to 64 connections, and batches of 16 KiB and 1 MiB, beside the
  * limit.
  */
 import { runBeside, type Step } from './beside.ts'

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- ring`: one message from here to there, 32 B to 64 KiB, on one thread and to another: our ring,
+ * `npm run bench ring`: one message from here to there, 32 B to 64 KiB, on one thread and to another: our ring,
  * ringbuf.js, and postMessage. One way, as fast as the receiver takes them; the receiver looks at each message's ends.
  * A ring's sender and receiver spin for each other here, so this shows the ring alone, without doorbells.
  */

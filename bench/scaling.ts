@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- scaling`: what more cores than this machine has would do with one-record requests. It measures what
+ * `npm run bench scaling`: what more cores than this machine has would do with one-record requests. It measures what
  * each step of a request costs here, and simulates up to 64 threads with these costs.
  */
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- sdk`: what a message costs the process of a program that sends or reads it with our SDK,
+ * `npm run bench sdk`: what a message costs the process of a program that sends or reads it with our SDK,
  * @platformatic/kafka and kafkajs. All of them wait for all replicas, and use one broker, whose own cost does not
  * count. The row `keyed` spreads each call over 64 partitions, one call at a time, which makes the smallest batches.
  */

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:security [-- --rows R,… --rounds N --servers kafka,ringmq --again --smoke]`: the CPU that RingMQ and
+ * `npm run bench security [-- --rows R,… --rounds N --servers kafka,ringmq --again --smoke]`: the CPU that RingMQ and
  * Apache Kafka need with TLS, a SCRAM login and ACLs. Both use the same certificate and cipher, their default threads,
  * and no fsync. The client is an ordinary user. The servers take turns within each round, and each figure is the
  * median of the rounds.

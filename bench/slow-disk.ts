@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- slow-disk`: while one partition's disk takes 50 ms a sync, what do others notice? Measures synced
+ * `npm run bench slow-disk`: while one partition's disk takes 50 ms a sync, what do others notice? Measures synced
  * one-record produces and fetches from the start on healthy topics, with and without load on the slow one.
  */
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'

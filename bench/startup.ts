@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- startup`: from exec to the first answered ApiVersions and Metadata (second start, so caches are
+ * `npm run bench startup`: from exec to the first answered ApiVersions and Metadata (second start, so caches are
  * there), memory when idle, and memory after a load of 64 connections and one of large batches.
  */
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,6 +1,6 @@
 /**
  * Nanoseconds of CPU for each entry of a timing wheel that holds a million: to insert it, to cancel it, and to hand it
- * out when it is due. `npm run bench -- timing-wheel`
+ * out when it is due. `npm run bench timing-wheel`
  */
 import { seededRandom } from '../src/base/prng.ts'
 import { TimingWheel } from '../src/runtime/timing-wheel.ts'

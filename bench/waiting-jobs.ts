@@ -1,5 +1,5 @@
 /**
- * `npm run bench -- waiting-jobs`: five million jobs that nobody takes, beside beanstalkd: how much memory each costs,
+ * `npm run bench waiting-jobs`: five million jobs that nobody takes, beside beanstalkd: how much memory each costs,
  * and how long after a restart the first one is given out.
  */
 import { setTimeout as sleep } from 'node:timers/promises'

@@ -1,5 +1,5 @@
 /**
- * Writes the tables of docs/reference/compatibility.md, between their marks, from what `npm run test:clients:record`
+ * Writes the tables of docs/reference/compatibility.md, between their marks, from what `npm run trial clients-record`
  * has seen.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
@@ -54,7 +54,7 @@ function jobTable (): string {
 const tables: Tables = { clients: clientTable, APIs: apiTable, 'clients of beanstalkd': jobTable }
 
 /** Returns the page's text with the present tables in it. */
-export const pageWithRecorded = (text: string): string => withTables(page, 'npm run docs:compatibility', tables, text)
+export const pageWithRecorded = (text: string): string => withTables(page, 'npm run docs compatibility', tables, text)
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   writeFileSync(page, pageWithRecorded(readFileSync(page, 'utf8')))

@@ -41,7 +41,7 @@ export function topicSettingsTable (): string {
 const tables: Tables = { settings: settingsTable, 'topic settings': topicSettingsTable }
 
 /** Returns the page's text with the present tables in it. */
-export const pageWithTable = (text: string): string => withTables(page, 'npm run docs:configuration', tables, text)
+export const pageWithTable = (text: string): string => withTables(page, 'npm run docs configuration', tables, text)
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   writeFileSync(page, pageWithTable(readFileSync(page, 'utf8')))

@@ -10,17 +10,17 @@ import { command as tablesCommand, tablesByPage, withSourceTables } from './sour
 
 const reference = referencePages()
 const pages: ReadonlyArray<readonly [page: string, current: (text: string) => string, command: string]> = [
-  ['docs/reference/configuration.md', pageWithTable, 'npm run docs:configuration'],
-  [protocolPage, pageWithTables, 'npm run docs:protocol'],
-  [httpApiPage, pageWithRoutes, 'npm run docs:http-api'],
-  [compatibilityPage, pageWithRecorded, 'npm run docs:compatibility'],
+  ['docs/reference/configuration.md', pageWithTable, 'npm run docs configuration'],
+  [protocolPage, pageWithTables, 'npm run docs protocol'],
+  [httpApiPage, pageWithRoutes, 'npm run docs http-api'],
+  [compatibilityPage, pageWithRecorded, 'npm run docs compatibility'],
   ...Object.keys(tablesByPage).map(page =>
     [page, (text: string) => withSourceTables(page, text), tablesCommand] as const
   ),
-  ...[...monitoringFiles()].map(([path, text]) => [path, () => text, 'npm run deploy:monitoring'] as const),
+  ...[...monitoringFiles()].map(([path, text]) => [path, () => text, 'npm run docs monitoring'] as const),
   // A page that nothing writes any more should be gone.
   ...[...new Set([...reference.keys(), ...globSync(`${folder}/*.md`)])].map(page =>
-    [page, () => reference.get(page) ?? '', 'npm run docs:reference'] as const
+    [page, () => reference.get(page) ?? '', 'npm run docs reference'] as const
   )
 ]
 

@@ -60,7 +60,7 @@ const routes = (): string =>
     .join('\n\n')
 
 /** Returns the page's text with the present routes in it. */
-export const pageWithRoutes = (text: string): string => withTables(page, 'npm run docs:http-api', { routes }, text)
+export const pageWithRoutes = (text: string): string => withTables(page, 'npm run docs http-api', { routes }, text)
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   writeFileSync(page, pageWithRoutes(readFileSync(page, 'utf8')))

@@ -6,9 +6,9 @@ export type Tables = Readonly<Record<string, () => string>>
 export function withTables (page: string, command: string, tables: Tables, text: string): string {
   for (const [name, table] of Object.entries(tables)) {
     const [begin, end] = [`<!-- ${name}: begin (${command} writes this) -->`, `<!-- ${name}: end -->`]
-    const [before, after] = [text.indexOf(begin), text.indexOf(end)]
+    const [before, after] = [text.indexOf(`<!-- ${name}: begin`), text.indexOf(end)]
     if (before < 0 || after < before) throw new Error(`${page} has lost the marks around its ${name}`)
-    text = `${text.slice(0, before + begin.length)}\n${table()}\n${text.slice(after)}`
+    text = `${text.slice(0, before)}${begin}\n${table()}\n${text.slice(after)}`
   }
   return text
 }

@@ -91,6 +91,6 @@ if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   2. frames written by hand, in test/protocol/golden/frames.ts
   3. node test/protocol/golden.test.ts --rewrite
   4. its handler, in src/net/kafka/routes.ts
-  5. npm run docs:protocol`)
+  5. npm run docs protocol`)
   }
 }

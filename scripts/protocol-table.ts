@@ -80,7 +80,7 @@ function notes (api: AnyApi, field: AnyField): string {
 const tables: Tables = { apis: apiTable, errors: errorTable, layouts }
 
 /** Returns the page's text with the present tables in it. */
-export const pageWithTables = (text: string): string => withTables(page, 'npm run docs:protocol', tables, text)
+export const pageWithTables = (text: string): string => withTables(page, 'npm run docs protocol', tables, text)
 
 if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
   writeFileSync(page, pageWithTables(readFileSync(page, 'utf8')))

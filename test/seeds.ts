@@ -1,6 +1,6 @@
 /**
  * The seed from which random tests start. `npm test` always takes the same one, so that a test fails only because of a
- * change. `npm run test:fresh` takes a new one, and `TEST_SEED=N` a given one.
+ * change. `npm run trial fresh` takes a new one, and `TEST_SEED=N` a given one.
  */
 export const firstSeed = Number(process.env.TEST_SEED ?? 1)
 

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:cluster [-- --rows R,… --servers S,… --rounds N --threads N --again --smoke --root DIR]`: three
+ * `npm run bench cluster [-- --rows R,… --servers S,… --rounds N --threads N --again --smoke --root DIR]`: three
  * servers on one machine, RingMQ beside Kafka and, for throughput, NATS. Servers are measured one after the other, each
  * warmed first; figures of the others are kept for the machine (bench/cluster/figures.ts).
  */

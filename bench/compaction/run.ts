@@ -1,5 +1,5 @@
 /**
- * `npm run bench:compaction [-- --rows cost,latency,many-keys --servers ringmq,kafka --rounds N --smoke]`: fills a
+ * `npm run bench compaction [-- --rows cost,latency,many-keys --servers ringmq,kafka --rounds N --smoke]`: fills a
  * topic, changes its policy to `compact`, watches the broker until the topic is clean, and verifies what is left.
  *
  * | row | work |

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:delayed [-- --rows R,… --servers S,… --rounds N --share 0.1 --partitions N --node-options O --smoke]`:
+ * `npm run bench delayed [-- --rows R,… --servers S,… --rounds N --share 0.1 --partitions N --node-options O --smoke]`:
  * delayed messages in RingMQ beside beanstalkd and BullMQ, each started for its row, on the loopback and one disk. None
  * of them syncs. One JSON line for each row and server.
  */

@@ -1,5 +1,5 @@
 /**
- * `npm run bench:peers [-- CASE… --rows R,… --rounds N --servers S,… --again --smoke]`: the same clients against Apache
+ * `npm run bench peers [-- CASE… --rows R,… --rounds N --servers S,… --again --smoke]`: the same clients against Apache
  * Kafka, Redis, NATS, Apache Iggy, Tansu, the limit and RingMQ, all on the loopback and one disk. Servers take turns
  * within each round, so that whatever else the machine does meets all of them; each figure is the median of the rounds.
  * A CASE chooses among the cases of a row: `64x1` (connections × requests in flight), `8p` (partitions) or `8p-8x1`.

@@ -1,4 +1,4 @@
-# Written by `npm run deploy:monitoring`; add `-- BROKER.yaml` for the thresholds of your own settings.
+# Written by `npm run docs monitoring`; add `-- BROKER.yaml` for the thresholds of your own settings.
 # The rules expect one Prometheus job for each cluster.
 groups:
   - name: ringmq

@@ -1,4 +1,4 @@
-/** `npm run deploy:monitoring [-- BROKER.yaml]` writes the Prometheus rules and the Grafana dashboard in deploy/. */
+/** `npm run docs monitoring [-- BROKER.yaml]` writes the Prometheus rules and the Grafana dashboard in deploy/. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { loadConfig } from '../../src/config/config.ts'
 import { dashboardFile } from './dashboard.ts'

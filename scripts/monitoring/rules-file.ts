@@ -24,7 +24,7 @@ export function rulesFile (config: MonitorConfig): string {
       labels: { severity },
       annotations: { summary: condition, description: remedy }
     }))
-  return '# Written by `npm run deploy:monitoring`; add `-- BROKER.yaml` for the thresholds of your own settings.\n' +
+  return '# Written by `npm run docs monitoring`; add `-- BROKER.yaml` for the thresholds of your own settings.\n' +
     '# The rules expect one Prometheus job for each cluster.\n' +
     stringify({ groups: [{ name: 'ringmq', rules }] }, { lineWidth: 120 })
 }

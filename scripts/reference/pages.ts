@@ -110,7 +110,7 @@ const topics: Readonly<Record<string, Topic>> = {
   }
 }
 
-const note = '<!-- Generated from the comments in src by npm run docs:reference. Do not edit. -->'
+const note = '<!-- Generated from the comments in src by npm run docs reference. Do not edit. -->'
 
 /** Returns the types that public signatures mention, but that no module exports. */
 export function unexportedTypes (): string[] {

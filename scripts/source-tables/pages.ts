@@ -15,7 +15,7 @@ import { markdownTable, type Tables, withTables } from '../marked-tables.ts'
 import { actorMessageTables, exitCodeTable, metadataRecordTable } from './declarations.ts'
 import { figuresOf } from './header-comments.ts'
 
-export const command = 'npm run docs:tables'
+export const command = 'npm run docs tables'
 
 function commandTable (): string {
   const rows = buildProgram().commands.flatMap(group =>

@@ -1,5 +1,5 @@
 /**
- * `npm run test:ageing -- [--brokers 3] [--segment-bytes N] [--files WEEK] [--trace SECOND]`: prints a line for each
+ * `npm run trial ageing -- [--brokers 3] [--segment-bytes N] [--files WEEK] [--trace SECOND]`: prints a line for each
  * week.
  */
 import { parseArgs } from 'node:util'

@@ -1,5 +1,5 @@
 /**
- * `npm run test:clients`: every client against a broker, those of Kafka first, then those of beanstalkd. It starts
+ * `npm run trial clients`: every client against a broker, those of Kafka first, then those of beanstalkd. It starts
  * brokers of its own.
  *
  *   --broker HOST:PORT   a broker that runs already, for clients of Kafka

@@ -1,5 +1,5 @@
 /**
- * `npm run test:secured-kafka`: runs the SDK and the command line against Apache Kafka with TLS, logins, ACLs and
+ * `npm run trial secured-kafka`: runs the SDK and the command line against Apache Kafka with TLS, logins, ACLs and
  * quotas. It needs Java, and Maven at its first run.
  */
 import { writeFileSync } from 'node:fs'

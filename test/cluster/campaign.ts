@@ -145,7 +145,7 @@ export class Campaign {
     if (outcome === 'failed') {
       say(failure!.message.replace(/^/gm, '       '))
       say(
-        `       again: npm run test:cluster -- --cases ${name} --seed ${roundSeed}${minutes > 0 ? ' --minutes 1' : ''}${
+        `       again: npm run trial cluster -- --cases ${name} --seed ${roundSeed}${minutes > 0 ? ' --minutes 1' : ''}${
           'show' in case_ ? ` --messages ${messages}` : ''
         }`
       )

@@ -1,7 +1,7 @@
 /**
  * Clusters of real processes that are broken on purpose while clients work on them. Not part of the fast tests.
  *
- * `npm run test:cluster -- [--minutes M] [--seed S] [--cases kill-leader,pause,…] [--brokers 3] [--network
+ * `npm run trial cluster -- [--minutes M] [--seed S] [--cases kill-leader,pause,…] [--brokers 3] [--network
  * auto|namespaces|proxy|plain] [--groups] [--messages 20000] [--again]`
  *
  * Without minutes each case runs once, as short as it can be: three to five minutes. docs/internals/testing.md says

@@ -280,7 +280,7 @@ t.test('no file content makes anything but a configuration or a ConfigError', as
 
 t.test('the documentation holds the present table', async t => {
   const page = readFileSync('docs/reference/configuration.md', 'utf8')
-  t.equal(pageWithTable(page), page, 'run: npm run docs:configuration')
+  t.equal(pageWithTable(page), page, 'run: npm run docs configuration')
 })
 
 t.test('client configuration', async t => {

@@ -1,4 +1,4 @@
-/** The crash tests with few kills, frames and connections; `npm run test:crash` runs them with many. */
+/** The crash tests with few kills, frames and connections; `npm run trial crash` runs them with many. */
 import t from 'tap'
 import { cases } from './cases.ts'
 

@@ -64,7 +64,7 @@ export async function beHostile (options: HostileOptions): Promise<void> {
     throw new Error(
       `${(error as Error).message}\n${
         broker.errors.slice(-2000)
-      }\nseed=${seed}; again: npm run test:crash -- --only hostile --frames ${frames} --connections ${connections} --seed ${seed}`,
+      }\nseed=${seed}; again: npm run trial crash -- --only hostile --frames ${frames} --connections ${connections} --seed ${seed}`,
       { cause: error }
     )
   } finally {

@@ -71,7 +71,7 @@ export async function killAgainAndAgain (
       throw new Error(
         `${name}: ${
           (error as Error).message
-        }\nseed=${seed}; again: npm run test:crash -- --only ${only} --kills ${kills} --seed ${seed}`,
+        }\nseed=${seed}; again: npm run trial crash -- --only ${only} --kills ${kills} --seed ${seed}`,
         { cause: error }
       )
     }

@@ -1,7 +1,7 @@
 /**
  * Brokers that are killed, broken, flooded and filled up. Not part of the fast tests: run before a release.
  *
- * `npm run test:crash -- [--kills 100] [--connections 10000] [--frames 100000] [--seed S] [--only kills,hostile,…]`
+ * `npm run trial crash -- [--kills 100] [--connections 10000] [--frames 100000] [--seed S] [--only kills,hostile,…]`
  * `[--threads N] [--starts 20] [--mib 4096]`
  */
 import { cases } from './cases.ts'

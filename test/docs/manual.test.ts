@@ -2,6 +2,7 @@
 import { globSync, readFileSync } from 'node:fs'
 import { type Command, CommanderError } from 'commander'
 import t from 'tap'
+import { programs } from '../../scripts/programs.ts'
 import { loadClient } from '../../src/config/client-config.ts'
 import { isClientFile } from '../../src/config/config-file.ts'
 import { loadConfig } from '../../src/config/config.ts'
@@ -42,6 +43,20 @@ t.test('its npm scripts exist', async t => {
   const names = named(/\bnpm\s+run\s+(?:-s\s+)?([a-z][\w:-]*\w)/g)
   t.ok(names.length > 0)
   t.strictSame(names.filter(([, name]) => !(name in scripts)), [])
+})
+
+t.test('its trials, benchmarks and generators exist, and so do their files', async t => {
+  for (const [script, choices] of Object.entries(programs)) {
+    const names = named(new RegExp(String.raw`\bnpm\s+run\s+(?:-s\s+)?${script} (?:-- )?([a-z][\w-]*)`, 'g'))
+    t.ok(names.length > 0)
+    t.strictSame(names.filter(([, name]) => !(name in choices)), [])
+    const broken = Object.values(choices).filter(choice =>
+      'steps' in choice
+        ? choice.steps.some(step => !(step in choices))
+        : globSync(/\S+\.ts/.exec(choice.command)![0]).length === 0
+    )
+    t.strictSame(broken, [])
+  }
 })
 
 /** A word of the shell, with its quotes. */

@@ -1,5 +1,5 @@
 /**
- * Explores the scenarios of the model further than `npm run test:deep` does: `npm run raft:model -- [--states 1000000]
+ * Explores the scenarios of the model further than `npm run test:deep` does: `npm run trial raft-model -- [--states 1000000]
  * [--depth 20] [--scenario elections]`. One line for each; ends with 1 when something was found. About 1 KiB of memory
  * for a state.
  */

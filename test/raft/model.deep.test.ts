@@ -1,5 +1,5 @@
 /**
- * Explores every execution of small groups up to a bounded length; see model.ts. `npm run raft:model -- --states
+ * Explores every execution of small groups up to a bounded length; see model.ts. `npm run trial raft-model -- --states
  * 1000000` goes further.
  */
 import { readFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
 /**
- * Compares Raft's behaviour with readable transcripts; see transcript.ts. `npm run transcripts:rewrite` records the
+ * Compares Raft's behaviour with readable transcripts; see transcript.ts. `npm run docs transcripts` records the
  * current behaviour, to be reviewed as a diff.
  */
 import { globSync, readFileSync, writeFileSync } from 'node:fs'

@@ -181,7 +181,7 @@ t.test('the number of schedules is limited, and a list has all its pages', async
   t.equal(listed.map(({ name }) => name).join(), names.filter(name => name.endsWith('7')).join())
 })
 
-t.test('cron runs as calculated through the clock changes of spring; `npm run test:cron` runs a year', async t => {
+t.test('cron runs as calculated through the clock changes of spring; `npm run trial cron` runs a year', async t => {
   const { ticks, problems } = await runYear({ zones: zones.slice(0, 3), from: [3, 24], days: 15, stepMs: 43_200_000 })
   t.same(problems, [])
   t.ok(ticks > 1000)

@@ -1,4 +1,4 @@
-/** `npm run test:cron` runs a year of cron in 20 time zones, hour by hour in virtual time. */
+/** `npm run trial cron` runs a year of cron in 20 time zones, hour by hour in virtual time. */
 import { expressions } from './calendar.ts'
 import { runYear, zones } from './year.ts'
 

@@ -1,4 +1,4 @@
-/** A short round of each trial of `npm run test:security`. */
+/** A short round of each trial of `npm run trial security`. */
 import { existsSync } from 'node:fs'
 import t from 'tap'
 import { javaClasses } from '../clients/java.ts'
@@ -16,7 +16,7 @@ t.setTimeout(5 * timeout)
 
 const isShort = true
 const withoutLinux = process.platform !== 'linux' && 'it needs /proc and all loopback addresses'
-const withoutClients = !existsSync(javaClasses) && 'it needs the clients that npm run test:clients:ci installs'
+const withoutClients = !existsSync(javaClasses) && 'it needs the clients that npm run trial clients-ci installs'
 
 t.test('upgrade', { timeout, skip: withoutRelease }, async t => await upgrade(t, { isShort }))
 t.test('fuzz', { timeout, skip: withoutLinux }, async t => await fuzz(t, { isShort, inputs: 3000, seed: firstSeed }))

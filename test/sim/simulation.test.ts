@@ -1,4 +1,4 @@
-/** Whole clusters in virtual time. `npm run sim:soak` runs new seeds. */
+/** Whole clusters in virtual time. `npm run trial soak` runs new seeds. */
 import t from 'tap'
 import { testSeeds } from '../seeds.ts'
 import { failureLines, problemOf } from './report.ts'

@@ -2,7 +2,7 @@
  * Runs seed after seed until time is up, and notes what came of each in a file named by the state of the replicated
  * code: a run that was stopped goes on where it was, and several add up.
  *
- * `npm run sim:soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]
+ * `npm run trial soak -- [--minutes M] [--seeds N] [--workers N] [--out FOLDER] [--first SEED]
  * [--compaction | --journal | --workflows | --offsets]`
  *
  * It ends after M minutes or N new seeds, whichever comes first; without either, after ten minutes. The last options

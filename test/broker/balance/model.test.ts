@@ -12,7 +12,7 @@ t.test('moves for load and moves towards clients settle', async t => {
   const reasons = new Set<string>()
   for (const seed of testSeeds(40)) {
     const { moves } = await runModel(seed).catch(cause => {
-      throw new Error(`npm run sim:balance -- --seeds 1 --seed ${seed}`, { cause })
+      throw new Error(`npm run trial balance-model -- --seeds 1 --seed ${seed}`, { cause })
     })
     for (const { reason } of moves) reasons.add(reason)
   }

@@ -1,4 +1,4 @@
-/** `npm run sim:balance [-- --seeds N --seed FIRST]`: see model.ts. */
+/** `npm run trial balance-model [-- --seeds N --seed FIRST]`: see model.ts. */
 import { parseArgs } from 'node:util'
 import { type Outcome, runModel } from './model.ts'
 
@@ -10,7 +10,7 @@ for (let seed = Number(values.seed); seed < Number(values.seed) + Number(values.
   try {
     outcomes.push(await runModel(seed))
   } catch (error) {
-    console.error(`${(error as Error).message}: npm run sim:balance -- --seeds 1 --seed ${seed}`)
+    console.error(`${(error as Error).message}: npm run trial balance-model -- --seeds 1 --seed ${seed}`)
     process.exitCode = 1
   }
 }

@@ -1,5 +1,5 @@
 /**
- * `npm run test:answers`: asks Apache Kafka and RingMQ the same questions and lists where the answers differ, first
+ * `npm run trial answers`: asks Apache Kafka and RingMQ the same questions and lists where the answers differ, first
  * without security and then with and without each right. Fails at a difference that docs/reference/protocol.md does
  * not name, and at one that it names in vain.
  *

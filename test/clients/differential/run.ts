@@ -1,5 +1,5 @@
 /**
- * `npm run test:differential`: takes the same steps in Apache Kafka and RingMQ, and fails if clients can tell the two
+ * `npm run trial differential`: takes the same steps in Apache Kafka and RingMQ, and fails if clients can tell the two
  * apart by more than gaps between messages. docs/internals/testing.md describes the method.
  *
  *   --seed N                    the same steps again, but not the same timing

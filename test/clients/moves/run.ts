@@ -1,4 +1,4 @@
-/** `npm run test:moves [-- --moves N]`: see trial.ts. */
+/** `npm run trial moves [-- --moves N]`: see trial.ts. */
 import { parseArgs } from 'node:util'
 import { runMoves } from './trial.ts'
 

@@ -1,5 +1,5 @@
 /**
- * `npm run test:clients:secured`: third-party software on three brokers with TLS, logins and ACLs.
+ * `npm run trial clients-secured`: third-party software on three brokers with TLS, logins and ACLs.
  *
  *   --part A,B        only these parts: clients, tools, streams, connect
  *   --client A,B      only these clients

@@ -2,7 +2,7 @@
  * The rolling upgrade with consumers of Java, librdkafka, franz-go, kafkajs and both SDKs. Four rounds cover all
  * variants.
  *
- * `npm run test:upgrade -- [--rounds 0,1,2,3] [--short]`
+ * `npm run trial upgrade -- [--rounds 0,1,2,3] [--short]`
  */
 import { parseArgs } from 'node:util'
 import t from 'tap'

@@ -1,4 +1,4 @@
-/** A short round of `npm run test:upgrade`, with the clients that need only Node.js. */
+/** A short round of `npm run trial upgrade`, with the clients that need only Node.js. */
 import t from 'tap'
 import { withoutRelease } from '../../compat/0727fdaa/release.ts'
 import { firstSeed } from '../../seeds.ts'

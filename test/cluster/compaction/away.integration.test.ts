@@ -1,4 +1,4 @@
-/** One cycle of the case: `npm run test:cluster -- --cases compaction-away` runs more. */
+/** One cycle of the case: `npm run trial cluster -- --cases compaction-away` runs more. */
 import { testBriefly } from '../delayed/short-round.ts'
 import { compactionCases } from './cases.ts'
 

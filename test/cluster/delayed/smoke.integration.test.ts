@@ -1,4 +1,4 @@
-/** The cases with delayed messages, with few messages: `npm run test:cluster -- --cases delayed` sends many. */
+/** The cases with delayed messages, with few messages: `npm run trial cluster -- --cases delayed` sends many. */
 import { delayedCases } from './cases.ts'
 import { testBriefly } from './short-round.ts'
 

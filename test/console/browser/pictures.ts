@@ -1,4 +1,4 @@
-/** Takes the README's pictures of the console, on three secured brokers: `npm run docs:pictures`. */
+/** Takes the README's pictures of the console, on three secured brokers: `npm run docs pictures`. */
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'

@@ -1,7 +1,7 @@
 /**
  * Power losses, write errors and full disks on a real file system, under each flush mode. It needs root.
  *
- * `npm run test:disks -- [--losses 100] [--bursts 100] [--full 10] [--modes always,os] [--disks 2] [--seed S]
+ * `npm run trial disks -- [--losses 100] [--bursts 100] [--full 10] [--modes always,os] [--disks 2] [--seed S]
  * [--root DIR]`. The counts are for each mode, and `--disks` is how many disks of each mode are tried at once.
  */
 import { writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-/** Each fault of the disk trial once under each flush mode; `npm run test:disks` runs hundreds. */
+/** Each fault of the disk trial once under each flush mode; `npm run trial disks` runs hundreds. */
 import t from 'tap'
 import { projectRoot } from '../../../bench/harness.ts'
 import { seededRandom } from '../../../src/base/prng.ts'

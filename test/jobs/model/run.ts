@@ -1,5 +1,5 @@
 /**
- * `npm run test:job-model`: runs random concurrent programs against each storage of the job library, and compares what
+ * `npm run trial job-model`: runs random concurrent programs against each storage of the job library, and compares what
  * they see with one model. docs/internals/testing.md describes the method.
  *
  *   --storage NAMES    some of memory, sqlite, redis, mysql and brokers, with commas

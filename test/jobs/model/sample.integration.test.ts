@@ -1,4 +1,4 @@
-/** A sample of `npm run test:job-model`. */
+/** A sample of `npm run trial job-model`. */
 import t from 'tap'
 import { testSeeds } from '../../seeds.ts'
 import { withoutMySQL } from '../mysql-server.ts'

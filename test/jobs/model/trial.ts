@@ -71,5 +71,5 @@ export const reportOf = (storage: StorageName, { seed, summary, details }: Failu
   [
     `FAILED ${storage}, seed ${seed}: ${summary}`,
     ...details,
-    `Replay: npm run test:job-model -- --storage ${storage} --seed ${seed} --programs 1 --repeat 100${flags}\n`
+    `Replay: npm run trial job-model -- --storage ${storage} --seed ${seed} --programs 1 --repeat 100${flags}\n`
   ].join('\n')

@@ -1,7 +1,7 @@
 /**
  * The long trials of security, on broker processes that they start on loopback. They need Linux.
  *
- * `npm run test:security -- [--trial upgrade|fuzz|flood|secrets|certificates] [--inputs 2000000] [--seed S]
+ * `npm run trial security -- [--trial upgrade|fuzz|flood|secrets|certificates] [--inputs 2000000] [--seed S]
  * [--connections 1000] [--seconds 60] [--short]`
  */
 import { parseArgs } from 'node:util'

@@ -1,7 +1,7 @@
 /**
  * Shows that each planted bug is found by fresh seeds of its walk or scenario.
  *
- * `npm run sim:mutations -- [--only NAME,…] [--from SEED] [--rate SEEDS]`
+ * `npm run trial mutations -- [--only NAME,…] [--from SEED] [--rate SEEDS]`
  *
  * With `--rate` it runs that many seeds for each bug, and says how many of them find it.
  */

@@ -1,4 +1,4 @@
-/** `npm run test:threads -- [--threads 16,5,32] [--rounds 6] [--root DIR]`: see trial.ts. It needs Linux. */
+/** `npm run trial threads -- [--threads 16,5,32] [--rounds 6] [--root DIR]`: see trial.ts. It needs Linux. */
 import { parseArgs } from 'node:util'
 import t from 'tap'
 import { roundMsMax, runTrial } from './trial.ts'

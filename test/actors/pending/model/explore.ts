@@ -2,7 +2,7 @@
  * Explores the model's scenarios with larger budgets than `npm run test:deep`:
  *
  * ```
- * npm run pending:model -- [--more 1] [--states 300000] [--scenario 'a crash']
+ * npm run trial pending-model -- [--more 1] [--states 300000] [--scenario 'a crash']
  * ```
  * It prints one line per scenario, and exits with 1 if it finds a violation. A state takes about 1 KiB of memory.
  */

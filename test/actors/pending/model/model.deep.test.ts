@@ -1,4 +1,4 @@
-/** Every way that a few pending messages can go: see model.ts. `npm run pending:model` goes further. */
+/** Every way that a few pending messages can go: see model.ts. `npm run trial pending-model` goes further. */
 import t from 'tap'
 import { mutants } from './mutants.ts'
 import { loadPending } from './machine.ts'

@@ -1,5 +1,5 @@
 /**
- * `npm run test:balance [-- --client sdk,java --machine free,full,quota,affinity --steady SECONDS]`: see trial.ts.
+ * `npm run trial balance [-- --client sdk,java --machine free,full,quota,affinity --steady SECONDS]`: see trial.ts.
  * The steady period is five minutes with a free core, and ten seconds without.
  */
 import assert from 'node:assert/strict'

@@ -1,0 +1,191 @@
+/** The programs that `npm run trial NAME`, `npm run bench NAME` and `npm run docs NAME` start through run.ts. */
+
+export interface Program {
+  readonly about: string
+  /** The arguments for Node.js, separated by spaces. */
+  readonly command: string
+}
+
+/** Programs of the same list that run one after the other. */
+interface Series {
+  readonly about: string
+  readonly steps: readonly string[]
+}
+
+type Choices = Readonly<Record<string, Program | Series>>
+
+/** Simulations make many short-lived objects, which a larger young generation collects less often. */
+const largeYoungHeap = '--max-semi-space-size=64'
+/** kafkajs sets timers with negative delays. */
+const quietTimers = '--disable-warning=TimeoutNegativeWarning'
+
+const trial: Choices = {
+  clients: {
+    about: 'tests third-party clients; needs Java, Maven, Go, Python and kcat',
+    command: 'test/clients/run.ts'
+  },
+  'clients-ci': {
+    about: 'runs the short round of clients and stream processors that CI runs',
+    command: 'test/clients/ci.ts'
+  },
+  'clients-secured': {
+    about: "tests clients, Kafka's tools, Streams and Connect with TLS, logins and ACLs",
+    command: 'test/clients/secured/run.ts'
+  },
+  'clients-record': {
+    about: 'records the requests of each client for `npm run docs compatibility`',
+    command: 'test/clients/compatibility/record.ts'
+  },
+  ecosystem: {
+    about: 'runs stream processors and connectors through kills and changes of leader',
+    command: 'test/ecosystem/run.ts'
+  },
+  streams: { about: 'does the same with Kafka Streams alone', command: 'test/ecosystem/run.ts --trial streams' },
+  answers: {
+    about: "compares responses with Apache Kafka's, without and with ACLs",
+    command: 'test/clients/answers/run.ts'
+  },
+  differential: {
+    about: 'takes random steps in Apache Kafka and RingMQ, and compares what clients see',
+    command: 'test/clients/differential/run.ts'
+  },
+  'secured-kafka': {
+    about: 'runs the SDK and the CLI against a secured Apache Kafka',
+    command: 'test/clients/secured-kafka.ts'
+  },
+  api: {
+    about: 'checks the HTTP API against its OpenAPI document with Schemathesis',
+    command: 'test/console/api/contract/run.ts'
+  },
+
+  crash: { about: 'kills, floods and fills a broker under load', command: 'test/crash/run.ts' },
+  cluster: {
+    about: 'breaks a cluster of real processes while clients work on it',
+    command: `${quietTimers} test/cluster/run.ts`
+  },
+  disks: {
+    about: "cuts a file system's power, fails its writes and fills it; needs root",
+    command: 'test/disk/trial/run.ts'
+  },
+  upgrade: {
+    about: 'upgrades three brokers of the last version while consumers of six clients wait',
+    command: `${quietTimers} test/clients/upgrade/run.ts`
+  },
+  deployments: { about: 'redeploys the example services while they handle orders', command: 'test/deployments/run.ts' },
+  security: {
+    about: "replaces a cluster's CA, fuzzes and floods its ports, and looks for leaked secrets",
+    command: 'test/security/trials/run.ts'
+  },
+  threads: {
+    about: 'runs all kinds of work on many threads, and checks results and memory',
+    command: `${quietTimers} test/threads/trial/run.ts`
+  },
+  moves: {
+    about: 'forces 100,000 moves of connections between threads, under five clients',
+    command: `${quietTimers} test/clients/moves/run.ts`
+  },
+  balance: {
+    about: 'overloads one of four threads, with and without a free core; its CPU quota needs root',
+    command: 'test/broker/balance/trial/run.ts'
+  },
+
+  soak: {
+    about: 'runs the simulator on seed after seed, and continues where it last stopped',
+    command: `${largeYoungHeap} test/sim/soak.ts`
+  },
+  mutations: {
+    about: 'checks that the simulator finds each planted bug',
+    command: `${largeYoungHeap} test/sim/mutations/run.ts`
+  },
+  ageing: { about: 'simulates a year of work', command: `${largeYoungHeap} test/ageing/run.ts` },
+  cron: {
+    about: 'compares a year of schedules in 20 time zones with an independent calculation',
+    command: 'test/schedules/run-year.ts'
+  },
+  'raft-model': { about: 'explores the states of Raft', command: 'test/raft/explore.ts' },
+  'pending-model': {
+    about: 'explores the states of pending messages',
+    command: 'test/actors/pending/model/explore.ts'
+  },
+  'balance-model': {
+    about: 'checks on 2,000 seeds that moves between threads settle',
+    command: 'test/broker/balance/run-model.ts'
+  },
+  'job-model': {
+    about: 'compares each storage of the job library with a model, in random programs',
+    command: `${largeYoungHeap} --disable-warning=RingMQWarning test/jobs/model/run.ts`
+  },
+  fresh: { about: 'runs the random tests with a new seed; TEST_SEED=N replays one', command: 'scripts/test-fresh.ts' }
+}
+
+const bench: Choices = {
+  daily: {
+    about: 'runs ring, log, protocol, produce, fetch and latency',
+    steps: ['ring', 'log', 'protocol', 'produce', 'fetch', 'latency']
+  },
+  ring: { about: 'messages between threads', command: 'bench/ring.ts' },
+  log: { about: 'appends and reads on a real disk', command: 'bench/log.ts' },
+  protocol: { about: 'reading and writing requests in memory', command: 'bench/protocol.ts' },
+  produce: { about: 'one-record requests and large batches', command: 'bench/produce.ts' },
+  fetch: { about: 'reading partitions from their start', command: 'bench/fetch.ts' },
+  latency: { about: 'the time from a producer to a waiting consumer', command: 'bench/latency.ts' },
+  compare: { about: "the broker's CPU time beside an earlier commit's", command: 'bench/compare.ts' },
+  'compare-sdk': { about: "the SDK's CPU time beside an earlier commit's", command: 'bench/compare-sdk.ts' },
+  peers: { about: 'one broker beside Apache Kafka, Redis, NATS and others', command: 'bench/peers/run.ts' },
+  cluster: { about: 'three brokers beside Apache Kafka and NATS', command: `${quietTimers} bench/cluster/run.ts` },
+  security: { about: 'the cost of TLS, logins and ACLs beside Apache Kafka', command: 'bench/security.ts' },
+  compaction: { about: 'compacting a topic, beside Apache Kafka', command: 'bench/compaction/run.ts' },
+  delayed: { about: 'delayed messages beside beanstalkd and BullMQ', command: 'bench/delayed/run.ts' },
+  'timing-wheel': { about: 'the data structure that holds delays', command: 'bench/timing-wheel.ts' },
+  sdk: { about: 'what a message costs a program that uses the SDK', command: 'bench/sdk.ts' },
+  ordered: { about: 'the cost of order and deduplication', command: 'bench/ordered.ts' },
+  jobs: { about: 'the job queue beside beanstalkd', command: 'bench/jobs.ts' },
+  'waiting-jobs': { about: 'the cost of five million jobs that nobody takes', command: 'bench/waiting-jobs.ts' },
+  'jobs-library': { about: 'each storage of the job library', command: 'bench/jobs-library.ts' },
+  'job-features': { about: 'results, flows and schedules beside BullMQ', command: 'bench/job-features.ts' },
+  'job-cancels': { about: 'the time until a cancellation reaches the handler', command: 'bench/job-cancels.ts' },
+  scaling: { about: 'a prediction of throughput on more cores', command: 'bench/scaling.ts' },
+  'one-partition': { about: 'one busy partition on 2 and on 32 threads', command: 'bench/one-partition.ts' },
+  addresses: { about: 'the effect of an address for each thread', command: 'bench/addresses.ts' },
+  startup: { about: "a broker's time to start, and its idle memory", command: 'bench/startup.ts' },
+  'slow-disk': { about: 'what other partitions notice of one slow disk', command: 'bench/slow-disk.ts' },
+  console: { about: "the console's speed, and what it costs a broker", command: 'bench/console.ts' }
+}
+
+const docs: Choices = {
+  all: {
+    about: 'regenerates everything but pictures, chart and transcripts',
+    steps: ['reference', 'tables', 'configuration', 'protocol', 'http-api', 'compatibility', 'monitoring']
+  },
+  check: { about: 'fails if anything that `all` writes is out of date', command: 'scripts/docs-check.ts' },
+  reference: {
+    about: 'writes the SDK reference from the comments of public types',
+    command: 'scripts/reference/pages.ts'
+  },
+  tables: {
+    about: 'writes the tables of commands, metrics, roles, actor messages, formats and more',
+    command: 'scripts/source-tables/pages.ts'
+  },
+  configuration: { about: 'writes the tables of settings', command: 'scripts/configuration-table.ts' },
+  protocol: { about: "writes the tables of the protocol's APIs", command: 'scripts/protocol-table.ts' },
+  'http-api': { about: 'writes the reference of the HTTP API', command: 'scripts/http-api-table.ts' },
+  compatibility: {
+    about: 'writes the tables of clients from their recorded requests',
+    command: 'scripts/compatibility-table.ts'
+  },
+  monitoring: {
+    about: 'writes the Prometheus rules and the Grafana dashboard in deploy/',
+    command: 'scripts/monitoring/files.ts'
+  },
+  pictures: {
+    about: "retakes the console's screenshots in two minutes; use a quiet machine",
+    command: 'test/console/browser/pictures.ts'
+  },
+  chart: { about: 'draws the results of `npm run bench peers`', command: 'bench/chart.ts' },
+  transcripts: {
+    about: "records Raft's behaviour in the transcripts that its tests expect; review the diff",
+    command: 'test/raft/transcripts.test.ts --rewrite'
+  }
+}
+
+export const programs: Readonly<Record<string, Choices>> = { trial, bench, docs }
