@@ -145,9 +145,9 @@ export class Campaign {
     if (outcome === 'failed') {
       say(failure!.message.replace(/^/gm, '       '))
       say(
-        `       again: npm run trial cluster -- --cases ${name} --seed ${roundSeed}${minutes > 0 ? ' --minutes 1' : ''}${
-          'show' in case_ ? ` --messages ${messages}` : ''
-        }`
+        `       again: npm run trial cluster -- --cases ${name} --seed ${roundSeed}${
+          minutes > 0 ? ' --minutes 1' : ''
+        }${'show' in case_ ? ` --messages ${messages}` : ''}`
       )
     }
     if (minutes > 0) {

@@ -1,7 +1,7 @@
 /**
- * Explores the scenarios of the model further than `npm run test:deep` does: `npm run trial raft-model -- [--states 1000000]
- * [--depth 20] [--scenario elections]`. One line for each; ends with 1 when something was found. About 1 KiB of memory
- * for a state.
+ * Explores the scenarios of the model further than `npm run test:deep` does:
+ * `npm run trial raft-model -- [--states 1000000] [--depth 20] [--scenario elections]`. It prints a line for each, and
+ * exits with 1 if it finds a fault. A state takes about 1 KiB of memory.
  */
 import { parseArgs } from 'node:util'
 import { explore } from './model.ts'

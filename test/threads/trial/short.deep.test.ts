@@ -1,4 +1,4 @@
-/** One round of `npm run trial threads`, and a small one after it, because each thread takes a second of CPU to start. */
+/** One round of `npm run trial threads`, and then a small one, because each thread takes a second of CPU to start. */
 import t from 'tap'
 import { roundMsMax, runTrial } from './trial.ts'
 
