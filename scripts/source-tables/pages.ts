@@ -2,35 +2,31 @@
 import { globSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { metricList } from '../../src/base/metrics/metrics.ts'
-import { topicMetricList } from '../../src/base/metrics/topic-metrics.ts'
 import { featureLevels } from '../../src/base/versions.ts'
 import { roles } from '../../src/cli/acl/acl-program.ts'
 import { buildProgram } from '../../src/cli/program.ts'
-import { tubeMetrics } from '../../src/net/http/tube-lines.ts'
 import { cases } from '../../test/cluster/cases.ts'
 import { compactionCases } from '../../test/cluster/compaction/cases.ts'
 import { delayedCases } from '../../test/cluster/delayed/cases.ts'
 import { markdownTable, type Tables, withTables } from '../marked-tables.ts'
 import { actorMessageTables, exitCodeTable, metadataRecordTable } from './declarations.ts'
 import { figuresOf } from './header-comments.ts'
+import { metricTable } from './metrics.ts'
 
 export const command = 'npm run docs tables'
 
 function commandTable (): string {
-  const rows = buildProgram().commands.flatMap(group =>
-    group.commands.length === 0
-      ? [[`\`${group.name()}\``, group.description()]]
-      : group.commands.map(each => [`\`${group.name()} ${each.name()}\``, each.description()])
-  )
-  return markdownTable(['command', 'purpose'], rows)
-}
-
-function metricTable (): string {
-  const ofTubes = tubeMetrics.map(({ name, help, type = 'gauge' }) => ({ name: `tube_${name}`, help, kind: type }))
-  const rows = [...metricList, ...topicMetricList, ...ofTubes]
-    .map(({ name, kind, help }) => [`\`ringmq_${name}\``, kind, help])
-  return markdownTable(['metric', 'type', 'meaning'], rows)
+  const program = buildProgram()
+  const help = program.createHelp()
+  const listed = help.visibleCommands(program).filter(command => program.commands.includes(command))
+  return Array.from(Map.groupBy(listed, command => command.helpGroup()), ([heading, groups]) => {
+    const rows = groups.flatMap(group =>
+      group.commands.length === 0
+        ? [[`\`${help.subcommandTerm(group)}\``, group.description()]]
+        : group.commands.map(each => [`\`${group.name()} ${help.subcommandTerm(each)}\``, each.description()])
+    )
+    return `### ${heading.slice(0, -1)}\n\n${markdownTable(['command', 'purpose'], rows)}`
+  }).join('\n\n')
 }
 
 function roleTable (): string {

@@ -6,7 +6,6 @@
 export interface KnownFlags {
   /** The long names, without dashes, of the flags that take a value. */
   readonly withValue: ReadonlySet<string>
-  readonly switches: ReadonlySet<string>
   /** The switches that never take a value. For these, `--id=3` means the switch `--id` and the argument `3`. */
   readonly bare?: ReadonlySet<string>
   /** The flags that only a broker has. Any of them implies the `broker` command. */
@@ -33,13 +32,13 @@ export function normalizeArguments (
   let fromFlag: string | undefined
   let file: string | undefined
   let isBroker = false
-  let hasFlags = false
   for (let i = 0; i < args.length; i++) {
     const arg = args[i]!
     if (arg === '--') {
       rest.push(...args.slice(i))
       break
     }
+    if (['-V', '-version', '--version'].includes(arg)) return ['--version']
     const match = /^--?([a-z][a-z0-9-]+)(?:=(.*))?$/is.exec(arg)
     if (match === null) {
       if (command === undefined && commands.has(arg)) command = arg
@@ -50,7 +49,6 @@ export function normalizeArguments (
     const takesValue = known.withValue.has(name) || name === 'cmd'
     let value = match[2]
     if (value === undefined && takesValue && i + 1 < args.length) value = args[++i]!
-    hasFlags ||= takesValue || known.switches.has(name)
     isBroker ||= known.brokerOnly.has(name)
     if (name === 'cmd') fromFlag = value ?? ''
     else if (value !== undefined && known.bare?.has(name) === true) rest.push(`--${name}`, value)

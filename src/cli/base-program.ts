@@ -1,11 +1,12 @@
 /** The command line with only its `broker` command, and how a command is run and its exit code determined. */
-import { Command, CommanderError } from 'commander'
+import { type Command, CommanderError } from 'commander'
 import { isClientFile } from '../config/config-file.ts'
 import { settingFlag, settingNames } from '../config/config.ts'
 import { printable } from '../base/text/printable.ts'
 import { type FileKind, type KnownFlags, normalizeArguments } from './arguments.ts'
 import { addBrokerFlags, runBroker } from './broker/broker-command.ts'
 import { clientConfig, readConfigFile } from './client-session.ts'
+import { CliCommand } from './command.ts'
 import { describeFailure, exitCode } from './failure.ts'
 import { examples } from './help.ts'
 import { stdoutFailure, watchStdout } from './terminal/stdout.ts'
@@ -13,27 +14,28 @@ import { version } from '../base/package-version.ts'
 import { programName } from './command-line.ts'
 
 export function brokerProgram (): Command {
-  const program = new Command('ringmq')
-    .description("RingMQ: a message broker that speaks Kafka's protocol, and its client")
+  const program = new CliCommand('ringmq')
+    .description("RingMQ: a message broker and job queue that speaks Kafka's protocol")
     .version(version)
+    .enablePositionalOptions()
     .exitOverride()
     .configureOutput({ outputError: (text, write) => write(`ringmq: ${usageLine(text)}\n`) })
     .addHelpText(
       'after',
       examples(
         'broker',
-        'create-topic --topic demo --partitions 3',
-        'produce --topic demo --file app.log',
-        'consume --topic demo --follow',
+        'topic create demo --partitions 3',
+        'produce demo --file app.log',
+        'consume demo --follow',
         'cluster status',
         'group list',
-        'delay list --topic demo',
+        'delay list demo',
         'jobs stats'
       ) +
         `\n${programName} COMMAND --help shows the flags of a command, with examples.`
     )
 
-  addBrokerFlags(program.command('broker').description('start a broker'))
+  addBrokerFlags(program.commandsGroup('Running brokers:').command('broker').description('start a broker'))
     .option('--lower-security', 'let a broker that has run with --security on start with a lower mode')
     .addHelpText(
       'after',
@@ -61,7 +63,6 @@ function knownFlags (program: Command): KnownFlags {
   const names = (wanted: typeof options): Set<string> => new Set(wanted.map(option => option.long!.slice(2)))
   return {
     withValue: names(options.filter(option => option.required)),
-    switches: names(options.filter(option => !option.required)),
     bare: names(options.filter(option => option.isBoolean())),
     groups: new Map(
       program.commands.filter(command => command.commands.length > 0).map(

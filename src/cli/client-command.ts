@@ -1,35 +1,57 @@
-/**
- * Defines client commands within a group, such as `delay send`. Each has the connection flags, --json and examples, and
- * runs in a session.
- */
-import type { Command } from 'commander'
-import { addConnectionFlags, type ClientFlags, type Session, withSession } from './client-session.ts'
+/** Defines client commands. Each has the connection flags, --json and examples, and runs in a session. */
+import { type Command, Option } from 'commander'
+import { defaultConfigFile, type Session, withSession } from './client-session.ts'
+import { collect } from './command.ts'
 import { examples } from './help.ts'
 
 /** @param words  the positional arguments */
 export type ClientRun<Flags> = (session: Session, flags: Flags, words: readonly string[]) => Promise<void>
 
-/** @param lines  the examples, without the names of the program and the group */
-export function addClientCommand<Flags extends ClientFlags> (
-  group: Command,
-  name: string,
+/**
+ * @param parent  the program, or a group of commands such as `delay`
+ * @param lines  the examples, without the names of the program and the group
+ */
+export function addClientCommand<Flags extends object> (
+  parent: Command,
+  usage: string,
   about: string,
   lines: readonly string[],
-  run: ClientRun<Flags>
+  run: ClientRun<Flags>,
+  { hidden = false } = {}
 ): Command {
-  return addConnectionFlags(group.command(name).description(about))
-    .option('--json', 'JSON instead of text')
-    .addHelpText('after', examples(...lines.map(line => `${group.name()} ${line}`)))
-    .action(async (...given: unknown[]) => {
-      // Commander passes the arguments, then the flags, then the command itself.
-      const flags = given.at(-2) as Flags
-      const words = given.slice(0, -2).flat().filter(word => word !== undefined) as string[]
-      await withSession(
-        `${group.name()} ${name.split(' ')[0]}`,
-        flags,
-        async session => await run(session, flags, words)
-      )
+  const prefix = parent.parent === null ? '' : `${parent.name()} `
+  const command = parent.command(usage, { hidden }).description(about)
+  return command
+    .option('--json', 'print JSON instead of text')
+    .optionsGroup('Connection:')
+    .option(
+      '--broker <host:port>',
+      'any broker of the cluster; repeat it or use commas for more (default: RINGMQ_BROKER, else 127.0.0.1:9092)',
+      collect
+    )
+    .option(
+      '--profile <name>',
+      "brokers and login: a saved profile, a profile's file, or Kafka's client.properties " +
+        '(default: RINGMQ_PROFILE, else the profile named default)'
+    )
+    .addOption(new Option('--command-config <file>').hideHelp())
+    .option('--config <file>', `defaults for flags, JSON or YAML (default: ${defaultConfigFile} if it exists)`, collect)
+    .option('--log <file>', 'append log lines of this client to a file')
+    .option('--timeout <duration>', 'request timeout (default: 10s)')
+    .optionsGroup('Options:')
+    .addHelpText('after', examples(...lines.map(line => prefix + line)))
+    .action(async () => {
+      const flags = command.opts<Flags>()
+      await withSession(prefix + command.name(), flags, async session => await run(session, flags, command.args))
     })
+}
+
+/** The commands that a client file can name accept all flags of that file, even those that they do not use. */
+export function acceptClientFileFlags (command: Command): void {
+  for (const name of ['topic', 'partition', 'message', 'offset', 'count', 'partitions', 'replicas']) {
+    if (command.options.some(option => option.name() === name)) continue
+    command.addOption(new Option(`--${name} <value>`).hideHelp())
+  }
 }
 
 /**
@@ -44,7 +66,7 @@ export function addClientGroup<Module> (
   load: () => Promise<Module>
 ) {
   const group = program.command(groupName).description(description)
-  return <Flags extends ClientFlags>(
+  return <Flags extends object>(
     name: string,
     about: string,
     lines: readonly string[],

@@ -1,6 +1,5 @@
 /** The parts that all client commands share: flags, configuration file, log, connection and error handling. */
 import { existsSync, readFileSync } from 'node:fs'
-import { type Command, Option } from 'commander'
 import { formatAddress, parseBroker } from '../base/address.ts'
 import { type ClientConfig, loadClient, type LoadedClientConfig } from '../config/client-config.ts'
 import type { ConfigFile } from '../config/config-file.ts'
@@ -15,14 +14,15 @@ import type { Credentials } from './profiles/profile.ts'
 import type { NamedBrokers, ProfileFlags } from './profiles/target.ts'
 
 /** This file is read if it exists and no --config is given. */
-const defaultConfigFile = 'configs/client.json'
+export const defaultConfigFile = 'configs/client.json'
 
 export interface ClientFlags extends ProfileFlags {
   readonly broker?: string[]
   /** The configuration files that were named. Only the last one is used. */
   readonly config?: readonly string[]
-  /** The topic settings, as `name=value`, that {@link withTopicSettings} extracted from --config. */
-  readonly settings?: readonly string[]
+  /** Topic settings, as `name=value`. */
+  readonly set?: readonly string[]
+  readonly clientRack?: string
   readonly log?: string
   readonly timeout?: string
   readonly topic?: string
@@ -41,52 +41,6 @@ export interface ClientFlags extends ProfileFlags {
   readonly committed?: boolean
   readonly json?: boolean
   readonly internal?: boolean
-}
-
-/**
- * The flags that the legacy command line accepts with every command. Each command lists those that it uses in its help,
- * and silently accepts the others.
- */
-const sharedFlags: ReadonlyArray<[name: string, flags: string, meaning: string]> = [
-  ['topic', '--topic <name>', 'topic'],
-  ['partition', '--partition <index>', 'partition; without it any (produce) or all (consume)'],
-  ['message', '--message <text>', 'text of the message; without it or --file, each line of stdin is a message'],
-  ['offset', '--offset <offset>', 'first offset: a number, earliest or latest (default: earliest)'],
-  ['count', '--count <n>', 'number of messages'],
-  ['partitions', '--partitions <n>', 'number of partitions (default: 1)'],
-  ['replicas', '--replicas <n>', "replication factor (default: the broker's default_replication_factor)"]
-]
-
-export const collect = (value: string, before: string[] | undefined): string[] => [...before ?? [], value]
-
-/** Adds the flags of every command that connects to brokers. */
-export function addConnectionFlags (command: Command): Command {
-  return command
-    .option(
-      '--broker <host:port>',
-      'bootstrap broker; repeat it or use commas for more (default: RINGMQ_BROKER, else 127.0.0.1:9092)',
-      collect
-    )
-    .option(
-      '--profile <name>',
-      'brokers and login: a saved profile or its file (default: RINGMQ_PROFILE, else default)'
-    )
-    .option('--command-config <file>', "brokers and login from Kafka's client.properties")
-    .option(
-      '--config <file>',
-      `client configuration, JSON or YAML (default: ${defaultConfigFile} if it exists)`,
-      collect
-    )
-    .option('--log <file>', 'append log lines of this client to a file')
-    .option('--timeout <duration>', 'request timeout (default: 10s)')
-}
-
-export function addClientFlags (command: Command, uses: readonly string[]): Command {
-  addConnectionFlags(command)
-  for (const [name, flags, meaning] of sharedFlags) {
-    command.addOption(new Option(flags, meaning).hideHelp(!uses.includes(name)))
-  }
-  return command
 }
 
 export function readConfigFile (path: string): ConfigFile {
@@ -119,7 +73,8 @@ function loadConfig (flags: ClientFlags): LoadedClientConfig {
       brokerAddrs: broker?.join(','),
       logFile: log,
       timeoutMs: timeout,
-      topic,
+      // The settings hold one topic. A command that takes several reads them from its flags.
+      topic: Array.isArray(topic) ? undefined : topic,
       partition,
       message,
       offset,
@@ -130,16 +85,6 @@ function loadConfig (flags: ClientFlags): LoadedClientConfig {
     path === undefined ? undefined : readConfigFile(path),
     process.env
   )
-}
-
-/**
- * Separates topic settings from file names in `--config`. Commands that create or alter a topic accept `name=value`
- * there, as Kafka's tools do. If a file with such a name exists, the value is taken as a file.
- */
-export function withTopicSettings (flags: ClientFlags): ClientFlags {
-  const isSetting = (word: string): boolean => /^[^/=]+=/.test(word) && !existsSync(word)
-  const { config = [] } = flags
-  return { ...flags, config: config.filter(word => !isSetting(word)), settings: config.filter(isSetting) }
 }
 
 /**
@@ -170,7 +115,8 @@ export async function withSession (
   }
   const credentials = await credentialsOf(target.profile)
   const brokers = config.brokerAddrs.map(parseBroker)
-  const cluster = new Cluster({ brokers, timeoutMs: config.timeoutMs, ...securityOptions(credentials) })
+  const { timeoutMs } = config
+  const cluster = new Cluster({ brokers, timeoutMs, rack: flags.clientRack, ...securityOptions(credentials) })
   const log = config.logFile === '' ? undefined : await openClientLog(config.logFile)
   const logger = log?.logger
   try {
@@ -214,6 +160,6 @@ async function openClientLog (path: string): Promise<LogOutput> {
 }
 
 export function requireTopic (config: ClientConfig): string {
-  if (config.topic === '') throw new CliError('no topic named; use --topic NAME', exitCode.usage)
+  if (config.topic === '') throw new CliError('no topic named; use --help for examples', exitCode.usage)
   return config.topic
 }

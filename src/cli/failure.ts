@@ -158,11 +158,11 @@ function describeRejection (error: BrokerError, place: FailurePlace): string {
   const command = (words: string): string => commandLine(words, place)
   switch (error.code) {
     case 'UNKNOWN_TOPIC_OR_PARTITION':
-      return `there is no topic ${topic}; create it with: ${
-        command(`create-topic --topic ${topic}`)
-      }, or list the topics: ${command('list-topics')}`
+      return `there is no topic ${topic}; create it with: ${command(`topic create ${topic}`)}, or list the topics: ${
+        command('topic list')
+      }`
     case 'TOPIC_ALREADY_EXISTS':
-      return `topic ${topic} exists already; see ${command(`describe-topic --topic ${topic}`)}`
+      return `topic ${topic} exists already; see ${command(`topic describe ${topic}`)}`
     case 'INVALID_TOPIC_EXCEPTION':
       return `${
         JSON.stringify(topic)
@@ -170,8 +170,8 @@ function describeRejection (error: BrokerError, place: FailurePlace): string {
     case 'INVALID_REPLICATION_FACTOR':
       return `--replicas: ${error.message}`
     case 'OFFSET_OUT_OF_RANGE':
-      return `${topic} has no such offset; use --offset earliest, or show the offsets: ${
-        command(`describe-topic --topic ${topic}`)
+      return `${topic} has no such offset; use --from earliest, or show the offsets: ${
+        command(`topic describe ${topic}`)
       }`
     case 'MESSAGE_TOO_LARGE':
     case 'RECORD_LIST_TOO_LARGE':

@@ -25,31 +25,24 @@ import { addTopicCommands } from './topic/topic-program.ts'
 import { addTransactionCommands } from './transaction/transaction-program.ts'
 import { addUserCommands } from './user/user-program.ts'
 
+/** The commands under each heading of the help. */
+const sections = {
+  'Running brokers:': [addConfigCommands, addClusterCommands, addTopCommand, addAlertsCommands],
+  'Topics and messages:': [addTopicCommands, addMessageCommands, addGroupCommands, addDelayCommands],
+  'Jobs and schedules:': [addJobsCommands, addScheduleCommands],
+  'Inspecting and repairing delivery:': [addDlqCommands, addTransactionCommands, addHalfCommands, addOrderedCommands],
+  'Security:': [addSecurityCommands, addUserCommands, addAclCommands, addQuotaCommands, addProfileCommands],
+  'Tools:': [addBenchCommands, addLogCommands, addCompletionCommand]
+}
+
 /** Builds the command tree without running anything. */
 export function buildProgram (): Command {
   const program = brokerProgram()
-  addTopicCommands(program)
-  addMessageCommands(program)
-  addClusterCommands(program)
-  addGroupCommands(program)
-  addDelayCommands(program)
-  addHalfCommands(program)
-  addOrderedCommands(program)
-  addDlqCommands(program)
-  addTransactionCommands(program)
-  addJobsCommands(program)
-  addScheduleCommands(program)
-  addTopCommand(program)
-  addAlertsCommands(program)
-  addSecurityCommands(program)
-  addUserCommands(program)
-  addAclCommands(program)
-  addQuotaCommands(program)
-  addProfileCommands(program)
-  addConfigCommands(program)
-  addBenchCommands(program)
-  addLogCommands(program)
-  addCompletionCommand(program)
+  for (const [heading, adders] of Object.entries(sections)) {
+    program.commandsGroup(heading)
+    for (const add of adders) add(program)
+  }
+  program.helpCommand('help [command]', 'show the help of a command')
   for (const command of program.commands) {
     // A broker's flags are settings, which wrappers override on purpose.
     if (!['broker', 'config'].includes(command.name())) noteRepeatedFlags(command)

@@ -30,6 +30,7 @@ import {
   type Setting,
   setting,
   size,
+  spelledAlso,
   text,
   type Unused,
   type Values,
@@ -79,7 +80,12 @@ export const settings = {
     'Port for beanstalkd clients; 0: none. The broker starts without the default port if that is in use, ' +
       'under `security.mode: on`, or if `listeners` has one for jobs'
   ),
-  jobsMaxBytes: setting('jobs_max_bytes', 65535, size(1, 16 * 1024 * 1024), 'Maximum size of a job'),
+  jobsMaxBytes: setting(
+    'jobs_max_bytes',
+    65535,
+    size(1, 16 * 1024 * 1024),
+    'Maximum size of a job that a beanstalkd client puts; it does not limit the SDK, the command line or HTTP'
+  ),
   dataDir: setting(
     'data_dir',
     './data',
@@ -87,7 +93,12 @@ export const settings = {
     'Folder for all data; `memory` keeps all data in memory until the process ends'
   ),
   logDir: setting('log_dir', '', path('a folder, or empty'), 'Folder for `ringmq.log`; empty: log lines go to stderr'),
-  threads: setting('threads', 0, integer(0, 256), 'Reactor threads; 0: one per core, as far as they fit into memory'),
+  threads: setting(
+    'threads',
+    0,
+    integer(0, 256),
+    'Threads that serve clients and partitions; 0: one per core, as far as they fit into memory'
+  ),
   io: setting(
     'io',
     'auto',
@@ -112,7 +123,7 @@ export const settings = {
     'num_partitions',
     1,
     integer(1, 10_000),
-    'Default number of partitions of a new topic'
+    'Default number of partitions of a new topic; `ringmq topic create` makes one unless it gets `--partitions`'
   ),
   ...coordinatorSettings,
 
@@ -133,7 +144,7 @@ export const settings = {
     'log.internal_flush',
     'always',
     oneOf('always', 'interval', 'os'),
-    'Like `log.flush`, for the internal topics that store consumer groups, their offsets and transactions'
+    'Like `log.flush`, for the internal topics that store jobs, consumer groups, their offsets and transactions'
   ),
   logSegmentBytes: setting(
     'log.segment_bytes',
@@ -241,7 +252,12 @@ export const settings = {
     'Format of log lines; `auto`: text on a terminal, JSON elsewhere'
   ),
   loggingFile: setting('logging.file', '', path('a file, or empty'), 'Log file, instead of `ringmq.log` in `log_dir`'),
-  loggingMaxBytes: setting('logging.max_size', 100, size(4096, 2 ** 40, 'MB'), 'Size at which the log file is rotated'),
+  loggingMaxBytes: setting(
+    'logging.max_size',
+    100,
+    size(4096, 2 ** 40, 'MB'),
+    'Size in MB at which the log file is rotated'
+  ),
   loggingMaxBackups: setting(
     'logging.max_backups',
     10,
@@ -252,7 +268,7 @@ export const settings = {
     'logging.max_age',
     30,
     duration(0, 'd'),
-    'Age at which a rotated log file is deleted; 0: never'
+    'Age in days at which a rotated log file is deleted; 0: never'
   ),
   loggingCompress: setting('logging.compress', true, boolean, 'Compress rotated log files (gzip)'),
   metricsTopics: setting(
@@ -311,26 +327,36 @@ export const settings = {
     nodeName,
     'Name of the cluster in etcd; clusters that share an etcd need different names'
   ),
-  enableFollowerRead: setting('enable_follower_read', false, boolean, 'Let followers serve fetch requests'),
-  raftRttMs: setting('raft.rtt_millisecond', 50, duration(1), 'Length of a tick of the Raft clock'),
+  enableFollowerRead: setting(
+    'enable_follower_read',
+    false,
+    boolean,
+    'Let a consumer that names its rack read from a follower in that `rack`; others still read from the leader'
+  ),
+  raftRttMs: setting(
+    'raft.rtt_millisecond',
+    50,
+    duration(1),
+    'Length of a tick, the unit of `raft.heartbeat_rtt` and `raft.election_rtt`'
+  ),
   raftHeartbeatRtt: setting('raft.heartbeat_rtt', 2, integer(1, 1000), 'Ticks between heartbeats'),
   raftElectionRtt: setting(
     'raft.election_rtt',
     10,
     integer(2, 10_000),
-    'Ticks without a leader before an election; more than `raft.heartbeat_rtt`'
+    'Ticks for which a leader may be silent before an election; more than `raft.heartbeat_rtt`'
   ),
   defaultReplicationFactor: setting(
     'default_replication_factor',
     1,
     integer(1, 7),
-    'Default replication factor of a new topic'
+    'Default number of replicas of a new topic'
   ),
   controllerVoters: setting(
     'controller_voters',
     3,
     integer(1, 5),
-    'Number of brokers that vote in the metadata group; the others are learners'
+    "Number of brokers that vote on changes to the cluster's metadata; the others only keep a copy"
   ),
   brokerSessionMs: setting(
     'broker_session_timeout',
@@ -386,15 +412,15 @@ export const settings = {
   ),
   discoveryType: setting(
     'discovery.type',
-    'memory',
-    oneOf('memory', 'etcd'),
-    'How brokers find each other: `memory` through a static list of addresses, `etcd` through etcd'
+    'static',
+    spelledAlso(oneOf('memory', 'etcd'), 'static', 'memory'),
+    'How brokers find each other: `static` through the list in `discovery.endpoints`, `etcd` through etcd'
   ),
   discoveryEndpoints: setting(
     'discovery.endpoints',
     '',
     endpoints,
-    'With `memory`, the `raft_addr` of every broker that creates the cluster; with `etcd`, the addresses of etcd'
+    'With `static`, the `raft_addr` of every broker that creates the cluster; with `etcd`, the addresses of etcd'
   ),
   discoveryTimeoutMs: setting(
     'discovery.timeout',
@@ -437,7 +463,7 @@ export const settings = {
     'deduplication_ttl',
     24,
     duration(1, 'h'),
-    'How long messages are remembered for deduplication, unless the topic sets `ringmq.dedup.ttl.ms`'
+    'Hours for which messages are remembered for deduplication, unless the topic sets `ringmq.dedup.ttl.ms`'
   ),
   deduplicationMaxSize: setting(
     'deduplication_max_size',

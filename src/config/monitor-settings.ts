@@ -81,7 +81,7 @@ export const monitorSettings = {
     'alerts.overdue',
     '10s',
     duration(1),
-    "How long a due message or a schedule's tick may wait"
+    "How long a due message or a schedule's run may wait"
   ),
   alertsLagForMs: setting('alerts.lag_for', '15m', duration(1), "How long a consumer group's lag may rise"),
   alertsLagAgeMs: setting(

@@ -138,6 +138,11 @@ export const oneOf = <const T extends string>(...values: readonly T[]): Kind<T> 
     (values as readonly string[]).includes('') ? ', or empty' : ''
   }`
 })
+/** Accepts `name` as another spelling of `value`. */
+export const spelledAlso = <T>(kind: Kind<T>, name: string, value: T): Kind<T> => ({
+  schema: prepared(given => String(given).trim().toLowerCase() === name ? value : given, kind.schema),
+  allowed: kind.allowed.replace(String(value), `${name} (or ${value})`)
+})
 /**
  * Returns an address in its canonical form, without `http://`. An invalid address is returned unchanged, so that
  * {@link addressShape} rejects it.

@@ -31,7 +31,10 @@ const ofCluster: readonly Exported[] = [
   ]
 ]
 
-export function gaugesOf ({ sample, firing, webhooks }: Monitor, isController: boolean): Gauge[] {
+export function gaugesOf (
+  { sample, firing, webhooks }: Pick<Monitor, 'sample' | 'firing' | 'webhooks'>,
+  isController: boolean
+): Gauge[] {
   const sampled = [...own, ...isController ? ofCluster : []].map(([signal, name, label, help]) => {
     return { name, label, help, values: [...sample?.signals.get(signal) ?? []].filter(([, value]) => value >= 0) }
   })

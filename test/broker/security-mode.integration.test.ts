@@ -26,7 +26,7 @@ t.test('two commands secure a broker', async t => {
     .split(' ')
   const broker = startRingmq(['broker', ...flags], { cwd })
   t.teardown(() => broker.child.kill('SIGKILL'))
-  const banner = await broker.until(/consume --topic demo.*\n/)
+  const banner = await broker.until(/consume demo.*\n/)
   t.match(banner, '  security on: TLS, login by SCRAM-SHA-256, SCRAM-SHA-512, PLAIN\n')
   t.notMatch(banner, /beanstalkd|only admin/)
   const address = /ready on (\S+)/.exec(banner)![1]!

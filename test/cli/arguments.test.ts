@@ -16,7 +16,6 @@ const known = {
     'bind-port',
     'data-dir'
   ]),
-  switches: new Set(['follow', 'json', 'enable-follower-read']),
   bare: new Set(['id', 'json']),
   brokerOnly: new Set(['node-id', 'bind-port', 'data-dir', 'enable-follower-read']),
   groups: new Map([['cluster', new Set(['status', 'move'])]])

@@ -267,5 +267,5 @@ t.test('failures', async t => {
     code: 2,
     stderr: /--acks: "some" is not allowed/
   })
-  t.match(await ringmq(['produce', ...at]), { code: 2, stderr: /^ringmq: no topic named; use --topic NAME\n$/ })
+  t.match(await ringmq(['produce', ...at]), { code: 2, stderr: /^ringmq: no topic named; use --help for examples\n$/ })
 })

@@ -66,7 +66,7 @@ type Preparation = () => Promise<Readonly<Record<string, string>> | void>
  * returned.
  */
 const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
-  [/^(create-topic|topic create) /, async () => {
+  [/^topic create /, async () => {
     for (const topic of ['demo', 'prices']) await run(`delete-topic --topic ${topic}`)
   }],
   [/^consume /, async () => {
@@ -121,7 +121,7 @@ const preparations: ReadonlyArray<[start: RegExp, prepare: Preparation]> = [
     const { id, token } = JSON.parse((await run('jobs reserve emails --then keep --json')).stdout)
     return { 17: String(id), 3141592653589793: String(token) }
   }],
-  [/^jobs .* --own-id /, async () => {
+  [/^jobs .* --idempotency-key /, async () => {
     await putJob('--own-id welcome-anna')
   }],
   [

@@ -18,7 +18,7 @@ t.test('each failure is one line with what, where and what to try', async t => {
       /^cannot reach \[::1\]:9 \(ECONNREFUSED\), .*broker 3.*majority.*advertised_addr and advertised_port/,
       5
     ],
-    [new BrokerError(3), /^there is no topic demo; .*create-topic --topic demo/, 4],
+    [new BrokerError(3), /^there is no topic demo; .*topic create demo/, 4],
     [new BrokerError(36), /^topic demo exists already/, 7],
     [new BrokerError(1), /--offset earliest/, 4],
     [new BrokerError(16), /^no coordinator was available within 5000 ms \(NOT_COORDINATOR\); .*--timeout/, 6],

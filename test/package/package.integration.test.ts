@@ -256,7 +256,7 @@ t.test('npx ringmq broker starts, and stops at SIGTERM', async t => {
     output += text
     if (/ringmq consume/.test(output)) break
   }
-  t.match(output, /^RingMQ \S+ is ready on 127.0.0.1:\d+\n[^]* npx ringmq create-topic /m)
+  t.match(output, /^RingMQ \S+ is ready on 127.0.0.1:\d+\n[^]* npx ringmq topic create /m)
   child.stdout.resume()
   process.kill(-child.pid!, 'SIGTERM')
   await ended

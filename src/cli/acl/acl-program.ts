@@ -1,7 +1,7 @@
 /** Defines the `ringmq acl` commands, with their flags and help. */
 import { type Command, Option } from 'commander'
 import { addClientGroup } from '../client-command.ts'
-import { collect } from '../client-session.ts'
+import { collect } from '../command.ts'
 import type { Role } from './roles.ts'
 
 export const roles: Readonly<Record<Role, string>> = {

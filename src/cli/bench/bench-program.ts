@@ -20,7 +20,7 @@ export function addBenchCommands (program: Command): void {
     )
       .option('--duration <duration>', 'how long to measure, at least 1s (default: 10s)')
       .option('--warm-up <duration>', 'how long the load runs before that (default: 2s)')
-      .option('--threads <n>', 'number of client threads (default: 1)')
+      .option('--client-threads <n>', 'threads that send the load (default: 1)')
       .option(
         '--connections <n>',
         'total number of connections, at least one per thread (default: one per thread)'
@@ -55,7 +55,7 @@ export function addBenchCommands (program: Command): void {
 
   addWithBatches('produce', 'send messages', [
     'produce',
-    'produce --threads 2 --connections 16 --batch 1 --duration 1m'
+    'produce --client-threads 2 --connections 16 --batch 1 --duration 1m'
   ])
     .option('--in-flight <n>', 'requests in flight per connection (default: 5)')
     .addHelpText(

@@ -9,7 +9,7 @@ import type { Load, LoadTarget, Work } from './load.ts'
 export interface BenchFlags extends ClientFlags {
   readonly duration?: string
   readonly warmUp?: string
-  readonly threads?: string
+  readonly clientThreads?: string
   readonly connections?: string
   readonly inFlight?: string
   readonly size?: string
@@ -67,7 +67,7 @@ export function benchOptions (work: Work, flags: BenchFlags, timeoutMs: number):
   if (flags.compareProfile !== undefined && flags.compare === undefined) {
     reject('--compare-profile', flags.compareProfile, 'a profile only together with --compare')
   }
-  const threads = wholeNumber('--threads', flags.threads, 1, 1, 64)
+  const threads = wholeNumber('--client-threads', flags.clientThreads, 1, 1, 64)
   const partitions = wholeNumber('--partitions', flags.partitions, 4, 1, 10_000)
   const rate = wholeNumber('--rate', flags.rate, work === 'latency' ? 1000 : 0, 0, 1e9)
   const defaultBatch = Math.max(

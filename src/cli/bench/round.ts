@@ -114,7 +114,7 @@ export async function reach (target: LoadTarget, { load: { work, timeoutMs } }: 
 
 function warnTopicLeft ({ topic, targetFlags }: Load, error: unknown): void {
   if (error instanceof BrokerError && error.code === 'UNKNOWN_TOPIC_OR_PARTITION') return
-  const command = commandLine(`delete-topic --topic ${topic}`, { targetFlags })
+  const command = commandLine(`topic delete ${topic}`, { targetFlags })
   printNote(
     `ringmq: topic ${topic} may be left behind (${
       error instanceof Error ? error.message : String(error)

@@ -32,19 +32,22 @@ export function banner (config: BrokerConfig, broker: Broker): string {
     ...config.securityDir === '' ? [] : [`  security ${config.securityMode}: ${policy(first)}`],
     ...config.httpConsole === 'off' ? [] : [`  console  ${consoleText(broker, listeners, config.httpPublicUrl)}`],
     `  health   curl http://${here}/health`,
-    ...broker.listeners.slice(1).map(({ name, protocol, address, port }) =>
-      name === defaultJobsListenerName
-        ? `  jobs     clients of beanstalkd on port ${port}`
-        : `  listener ${name}: ${protocol} on ${address}, ${policy(listeners.find(other => other.name === name)!)}`
-    ),
+    ...broker.listeners.slice(1).map(({ name, protocol, address, port }) => {
+      const needs = policy(listeners.find(other => other.name === name)!)
+      return name === defaultJobsListenerName
+        ? `  jobs     clients of beanstalkd on port ${port}${
+          config.securityMode === 'on' ? `, only with ${needs}` : ''
+        }`
+        : `  listener ${name}: ${protocol} on ${address}, ${needs}`
+    }),
     ...config.deduplicationEnabled
       ? ['  dedup    new topics store equal messages only once (deduplication_enabled)']
       : [],
     'Try next, in another terminal:',
     ...first.login === 'required' ? [`  ${programName} whoami${target}`] : [],
-    `  ${programName} create-topic --topic demo --partitions 3${target}`,
-    `  ${programName} produce --topic demo --message 'hello' --count 5${target}`,
-    `  ${programName} consume --topic demo${target}`
+    `  ${programName} topic create demo --partitions 3${target}`,
+    `  ${programName} produce demo hello --count 5${target}`,
+    `  ${programName} consume demo${target}`
   ].join('\n')
 }
 

@@ -12,6 +12,7 @@ import {
   settingNames,
   settings
 } from '../../config/config.ts'
+import { settingGroups } from '../../config/setting-groups.ts'
 import { type Setting, withoutEffect } from '../../config/setting.ts'
 import { type Command, Option } from 'commander'
 import { brokerNodeProblem } from '../../base/node-version.ts'
@@ -30,19 +31,17 @@ const sameSignalMs = 500
 
 export function addBrokerFlags (command: Command): Command {
   command.option('--config <file>', 'configuration file, YAML or JSON')
-  for (const name of settingNames) {
-    const { fallback, meaning, unused }: Setting = settings[name]
-    const isSwitch = typeof fallback === 'boolean'
-    const about = `${meaning} (default: ${fallback === '' ? 'none' : String(fallback)}${
-      unused === undefined ? '' : `; ${withoutEffect(unused)}`
-    })`.replaceAll('`', '')
-    command.addOption(
-      new Option(`${settingFlag(name)} ${isSwitch ? '[value]' : '<value>'}`, about).helpGroup(
-        unused === undefined ? 'Settings:' : 'Settings that are accepted and not used:'
-      )
-    )
+  for (const [heading, names] of settingGroups()) {
+    for (const name of names) command.addOption(optionOf(name).helpGroup(`${heading}:`))
   }
   return command
+}
+
+function optionOf (name: SettingName): Option {
+  const { fallback, meaning, unused }: Setting = settings[name]
+  const note = unused === undefined ? '' : `; ${withoutEffect(unused)}`
+  const about = `${meaning} (default: ${fallback === '' ? 'none' : fallback}${note})`.replaceAll('`', '')
+  return new Option(`${settingFlag(name)} ${typeof fallback === 'boolean' ? '[value]' : '<value>'}`, about)
 }
 
 /** The flags as commander parses them, by camel-case name. */

@@ -359,7 +359,7 @@ function parsePartition (text: string): number {
 function findPlace (places: readonly Placed[], topic: string, partition: number): Placed {
   const ofTopic = places.filter(place => place.topic === topic)
   if (ofTopic.length === 0) {
-    throw new CliError(`there is no topic ${topic}; see ${commandLine('list-topics')}`, exitCode.notFound)
+    throw new CliError(`there is no topic ${topic}; see ${commandLine('topic list')}`, exitCode.notFound)
   }
   const place = ofTopic.find(place => place.partition === partition)
   if (place === undefined) {

@@ -31,6 +31,8 @@ _ringmq () {
     esac
   done
   COMPREPLY=()
+  case $command in ${beforeTopic(places)})
+    [[ $current != -* && $previous == "\${command#* }" ]] && previous=--topic ;; esac
   case $previous in
     --topic)
       for flag in ${targetFlags.join(' ')}; do
@@ -69,6 +71,8 @@ _ringmq () {
     flag=\${PREFIX%%=*}
     compset -P 1 '*='
   fi
+  case $command in ${beforeTopic(places)})
+    [[ $PREFIX != -* && $flag == "\${command#* }" ]] && flag=--topic ;; esac
   case $flag in
     --topic)
       for flag in ${targetFlags.join(' ')}; do
@@ -120,9 +124,10 @@ function __ringmq_profiles
   $words[1] ${listProfiles} ${toNames}
 end
 ${
-  places.flatMap(({ command, words, flags }) => {
+  places.flatMap(({ command, words, flags, takesTopic }) => {
     const start = `complete -c ringmq -n ${quoted(`__ringmq_at ${command}`.trimEnd(), "\\'")}`
     return [
+      ...takesTopic ? [`${start} -f -a '(__ringmq_topics)'`] : [],
       ...words.map(({ text, about }) => `${start} -f -a ${text} -d ${quoted(about, "\\'")}`),
       ...flags.map(({ text, about, hasValue }) =>
         `${start} -l ${text.slice(2)} -d ${quoted(about, "\\'")}${fishValues[text] ?? (hasValue ? ' -r' : '')}`
@@ -144,13 +149,17 @@ const targetFlags = ['--broker', '--profile', '--command-config']
  * A reachable cluster responds within a second, so completion waits no longer. Without the terminal as its stdin, the
  * command never prompts for a password.
  */
-const listTopics = 'list-topics --json --timeout 1s < /dev/null'
+const listTopics = 'topic list --json --timeout 1s < /dev/null'
 const listProfiles = 'profile list --json'
 const toNames = '2> /dev/null | sed -n \'s/^ *"name": "\\(.*\\)",$/\\1/p\''
 
 const texts = (words: readonly Word[]): string => words.map(({ text }) => text).join(' ')
 const described = (words: readonly Word[]): string =>
   words.map(({ text, about }) => quoted(`${text}:${about}`)).join(' ')
+
+/** Returns a shell pattern for the commands whose first argument is a topic. */
+const beforeTopic = (places: readonly Place[]): string =>
+  places.filter(({ takesTopic }) => takesTopic).map(({ command }) => quoted(command)).join('|')
 
 /** Returns each command prefixed by its group and a space, quoted for the shell: `' topic'`, `'topic list'`. */
 const steps = (places: readonly Place[]): string[] =>

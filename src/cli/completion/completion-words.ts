@@ -15,9 +15,12 @@ export interface Place {
   /** The subcommands or argument values that can follow. */
   readonly words: readonly Word[]
   readonly flags: readonly Flag[]
+  readonly takesTopic: boolean
 }
 
-export function placesIn ({ options, commands, registeredArguments }: Command, command = ''): Place[] {
+export function placesIn (definition: Command, command = ''): Place[] {
+  const { options, commands, registeredArguments } = definition
+  const listed = definition.createHelp().visibleCommands(definition).filter(inner => commands.includes(inner))
   const values = registeredArguments.flatMap(({ argChoices = [], description }) =>
     argChoices.map(text => ({ text, about: description }))
   )
@@ -28,7 +31,8 @@ export function placesIn ({ options, commands, registeredArguments }: Command, c
   }))
   const place = {
     command,
-    words: [...commands.map(inner => ({ text: inner.name(), about: inner.description() })), ...values],
+    takesTopic: registeredArguments[0]?.name() === 'topic',
+    words: [...listed.map(inner => ({ text: inner.name(), about: inner.description() })), ...values],
     flags: [...flags, { text: '--help', about: 'show help', hasValue: false }]
   }
   return [place, ...commands.flatMap(inner => placesIn(inner, `${command} ${inner.name()}`.trimStart()))]

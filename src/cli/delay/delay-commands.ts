@@ -22,9 +22,9 @@ import { parseMoment, parseSpan, reject } from '../terminal/times.ts'
 import { commandLine, shellWord } from '../command-line.ts'
 
 export interface DelayFlags extends ClientFlags {
-  readonly ownId?: readonly string[]
+  readonly idempotencyKey?: readonly string[]
   readonly header?: readonly string[]
-  readonly after?: string
+  readonly delay?: string
   readonly at?: string
   readonly level?: string
   readonly replace?: boolean
@@ -53,16 +53,16 @@ async function open ({ cluster }: Session): Promise<Opened> {
 
 export async function sendDelayed (session: Session, flags: DelayFlags): Promise<void> {
   const topic = requireTopic(session.config)
-  const { at, level, ownId: ownIds = [], message: value, key, json } = flags
+  const { at, level, idempotencyKey: keys = [], message: value, key, json } = flags
   const needsNoTime = (flags.hold ?? flags.cancel ?? flags.release) !== undefined && (at ?? level) === undefined
-  const after = flags.after ?? (needsNoTime ? '0s' : undefined)
-  if (value === undefined) throw new CliError('no text given; use --message TEXT', exitCode.usage)
-  if (ownIds.length > 1) {
-    throw new CliError('a message can have only one idempotency key; use --own-id once', exitCode.usage)
+  const after = flags.delay ?? (needsNoTime ? '0s' : undefined)
+  if (value === undefined) throw new CliError('no text given; write it after the topic', exitCode.usage)
+  if (keys.length > 1) {
+    throw new CliError('a message can have only one idempotency key; use --idempotency-key once', exitCode.usage)
   }
   if ([after, at, level].filter(given => given !== undefined).length !== 1) {
     throw new CliError(
-      'specify the delivery time with one of: --after DURATION, --at TIME, --level LEVEL',
+      'specify the delivery time with either --delay DURATION or --at TIME',
       exitCode.usage
     )
   }
@@ -89,7 +89,7 @@ export async function sendDelayed (session: Session, flags: DelayFlags): Promise
 }
 
 function conditionsOf (flags: DelayFlags): DelayConditions {
-  const { ownId: [ownId] = [], replace, hold, cancel, release, priority, partitionBy } = flags
+  const { idempotencyKey: [ownId] = [], replace, hold, cancel, release, priority, partitionBy } = flags
   if (priority !== undefined && !(/^\d+$/.test(priority) && Number(priority) <= messagePriorityMax)) {
     reject('--priority', priority, `a whole number from 0 to ${messagePriorityMax}`)
   }
@@ -105,13 +105,13 @@ function conditionsOf (flags: DelayFlags): DelayConditions {
   const problem = conditionsProblem(conditions, flags.at !== undefined)
   if (problem === undefined) return conditions
   throw new CliError(
-    problem.message.replace('ownId', '--own-id').replace('partitionBy', '--partition-by'),
+    problem.message.replace(/ownId|idempotencyKey/, '--idempotency-key').replace('partitionBy', '--partition-by'),
     exitCode.usage
   )
 }
 
 /** The broker enforces the topic's limit. Only a delay that is too large to be sent is rejected here. */
-function parseDelay (text: string, flag = '--after'): number {
+function parseDelay (text: string, flag = '--delay'): number {
   const ms = parseSpan(flag, text)
   return Number.isSafeInteger(ms) ? ms : reject(flag, text, 'a duration up to the topic setting ringmq.delay.max')
 }
@@ -136,9 +136,9 @@ export async function releaseDelayed (session: Session, flags: DelayFlags, ids: 
 
 export async function rescheduleDelayed (session: Session, flags: DelayFlags, ids: readonly string[]): Promise<void> {
   const names = namesOf(session, flags, ids)
-  const { at, after } = flags
+  const { at, delay: after } = flags
   if ((at === undefined) === (after === undefined)) {
-    throw new CliError('specify the delivery time with either --after DURATION or --at TIME', exitCode.usage)
+    throw new CliError('specify the delivery time with either --delay DURATION or --at TIME', exitCode.usage)
   }
   const atMs = at === undefined
     ? Math.round(systemClock.wallMs() + parseDelay(after!))
@@ -171,7 +171,7 @@ export async function listDelayed (session: Session, flags: DelayFlags): Promise
   if (isMore) {
     printNote(
       `there are more; see them with --count N, or the totals with: ${
-        commandLine(`delay stats --topic ${shellWord(topic)}`, session.config)
+        commandLine(`delay stats ${shellWord(topic)}`, session.config)
       }`
     )
   }
@@ -200,7 +200,7 @@ export async function countDelayed (session: Session, { json }: DelayFlags): Pro
   else if (totals.length === 0) {
     printLine(
       `there are no delayed messages yet; send one with: ${
-        commandLine('delay send --topic NAME --message TEXT --after 10s', session.config)
+        commandLine('delay send NAME TEXT --delay 10s', session.config)
       }`
     )
   } else console.log(topicsAsText(totals, nowMs))
@@ -222,22 +222,26 @@ export async function explainDelayed (session: Session, flags: DelayFlags, ids: 
 }
 
 /** Returns the messages that the arguments identify, by id or by idempotency key. */
-function namesOf (session: Session, { ownId = [], partitionBy }: DelayFlags, ids: readonly string[]): MessageName[] {
+function namesOf (
+  session: Session,
+  { idempotencyKey: keys = [], partitionBy }: DelayFlags,
+  ids: readonly string[]
+): MessageName[] {
   const wrong = ids.find(id => parseMessageId(id) === undefined)
   if (wrong !== undefined) {
     throw new CliError(
       `${
         JSON.stringify(wrong)
-      } is not a delayed message id like 4f1c22ab-0-17; for an idempotency key use: --topic NAME --own-id ${
+      } is not a delayed message id like 4f1c22ab-0-17; for an idempotency key use: --topic NAME --idempotency-key ${
         shellWord(wrong)
       }`,
       exitCode.usage
     )
   }
-  if (ids.length + ownId.length === 0) {
-    throw new CliError('no message named; use its id, or --topic NAME --own-id ID', exitCode.usage)
+  if (ids.length + keys.length === 0) {
+    throw new CliError('no message named; use its id, or --topic NAME --idempotency-key KEY', exitCode.usage)
   }
-  return [...ids, ...ownId.map(ownId => ({ topic: requireTopic(session.config), ownId, partitionBy }))]
+  return [...ids, ...keys.map(ownId => ({ topic: requireTopic(session.config), ownId, partitionBy }))]
 }
 
 function show (messages: readonly DelayedMessage[], json: boolean | undefined): void {

@@ -9,31 +9,32 @@ export function addDlqCommands (program: Command): void {
     'show, redrive or drop dead letters: messages that consumers have given up on',
     () => import('./dlq-commands.ts')
   )
-  const ofTopic = (command: Command): Command =>
-    command
-      .option('--topic <name>', 'the topic that the consumers read')
-      .option('--group <name>', 'the consumer group; optional if only one group has dead letters for the topic')
+  const topicOption = ['--topic <name>', 'the topic that the consumers read'] as const
+  const ofGroup = (command: Command): Command =>
+    command.option('--group <name>', 'the consumer group; optional if only one group has dead letters for the topic')
   const filtered = (command: Command): Command =>
-    ofTopic(command)
+    ofGroup(command)
       .option('--key <text>', 'only messages with this key')
       .option('--error <text>', 'only messages whose error contains this text')
 
-  filtered(add('list', 'count the dead letters of each group, or list those of one topic', [
+  filtered(add('list [topic]', 'count the dead letters of each group, or list those of one topic', [
     'list',
-    'list --topic orders --error timeout'
+    'list orders --error timeout'
   ], commands => commands.listDeadLetters))
     .option('--count <n>', 'maximum number of dead letters (default: 100)')
-  ofTopic(add(
+  ofGroup(add(
     'show <ids...>',
     'show dead letters with their headers and values',
     ['show 0-17 --topic orders'],
     commands => commands.showDeadLetters
   ))
+    .option(...topicOption)
   filtered(add('redrive [ids...]', 'redeliver dead letters to the group that failed to process them', [
     'redrive 0-17 --topic orders',
     'redrive --topic orders --error timeout',
     'redrive --topic orders --all'
   ], commands => (session, flags, ids) => commands.settleDeadLetters(session, flags, 'redrive', ids)))
+    .option(...topicOption)
     .option('--all', 'all dead letters of the topic and group')
     .addHelpText('after', '\nOther groups that read the topic do not get them.')
   filtered(add(
@@ -42,5 +43,6 @@ export function addDlqCommands (program: Command): void {
     ['drop 0-17 --topic orders', 'drop --topic orders --all'],
     commands => (session, flags, ids) => commands.settleDeadLetters(session, flags, 'drop', ids)
   ))
+    .option(...topicOption)
     .option('--all', 'all dead letters of the topic and group')
 }

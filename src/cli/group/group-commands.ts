@@ -49,7 +49,7 @@ export async function listGroups ({ config, cluster }: Session, { state = [], js
 
 export async function describeGroups (session: Session, { group: names = [], json }: GroupFlags): Promise<void> {
   if (names.length === 0 || names.includes('')) {
-    throw new CliError('no group named; use --group NAME, and repeat it for more', exitCode.usage)
+    throw new CliError('no group named; write one or more names after the command', exitCode.usage)
   }
   const admin = new GroupAdmin(session.cluster)
   const shown = []
@@ -124,7 +124,7 @@ async function partitionsToReset (
     if (topic === undefined) {
       if (skipsGone) continue
       throw new CliError(
-        `there is no topic ${name}; list the topics: ${commandLine('list-topics', config)}`,
+        `there is no topic ${name}; list the topics: ${commandLine('topic list', config)}`,
         exitCode.notFound
       )
     }
@@ -173,7 +173,7 @@ async function deleteOffsets (
   if (offsets.length === 0) {
     throw new CliError(
       `group ${name} has no committed offsets of ${topics}; see ${
-        commandLine(`group describe --group ${shellWord(name)}`, session.config)
+        commandLine(`group describe ${shellWord(name)}`, session.config)
       }`,
       exitCode.notFound
     )
@@ -202,7 +202,7 @@ async function deleteOffsets (
 function oneGroup ({ group = [] }: GroupFlags): string {
   if (group.length !== 1 || group[0] === '') {
     throw new CliError(
-      `${group.length > 1 ? 'more than one group' : 'no group'} named; use --group NAME once`,
+      `${group.length > 1 ? 'more than one group' : 'no group'} named; write one name after the command`,
       exitCode.usage
     )
   }
@@ -233,7 +233,7 @@ function requireNoMembers (session: Session, { id, state, members }: Group, purp
 
 const stopFirst = ({ config }: Session, name: string, purpose: string): string =>
   `stop its consumers first to ${purpose} (a killed consumer is a member until its session expires); see ${
-    commandLine(`group describe --group ${shellWord(name)}`, config)
+    commandLine(`group describe ${shellWord(name)}`, config)
   }`
 
 /** Runs an operation that requires an empty group, and explains the error if a member has joined in the meantime. */

@@ -11,12 +11,11 @@ export function addHalfCommands (program: Command): void {
   )
 
   add(
-    'list',
+    'list [topic]',
     'list half messages that their producers could not decide',
-    ['list', 'list --topic orders --all'],
+    ['list', 'list orders --all'],
     commands => commands.listHalfMessages
   )
-    .option('--topic <name>', 'only messages of this topic')
     .option('--all', 'also messages that are still being checked with their producers')
     .option('--count <n>', 'maximum number of messages (default: 100)')
   add(

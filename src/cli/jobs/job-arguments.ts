@@ -11,7 +11,7 @@ export interface JobsFlags extends ClientFlags {
   readonly priority?: string
   readonly delay?: string
   readonly ttr?: string
-  readonly ownId?: string
+  readonly idempotencyKey?: string
   readonly waitTimeout?: string
   readonly then?: string
   readonly state?: string
@@ -34,7 +34,7 @@ export interface JobsFlags extends ClientFlags {
   readonly clear?: boolean
 }
 
-const ownIdBytesMax = 255
+const idempotencyKeyBytesMax = 255
 /** A duration above ten years is assumed to be a mistake. */
 const spanMaxMs = 3650 * 86_400_000
 
@@ -49,25 +49,30 @@ export function checkTubes (names: readonly string[]): void {
 }
 
 /** The flags of `jobs put` that describe a job, also in a flow. */
-export const shapeFlags = ['priority', 'delay', 'ttr', 'ownId', 'key', 'keep', 'keepFailed'] as const
+export const shapeFlags = ['priority', 'delay', 'ttr', 'idempotencyKey', 'key', 'keep', 'keepFailed'] as const
 type ShapeFlag = typeof shapeFlags[number] | 'debounceId'
 
 /** @param nameOf  returns what an error calls a flag */
 export function parseJobShape (
   tube: string,
-  { priority, delay, ttr, ownId, key, keep, keepFailed, debounceId }: Pick<JobsFlags, ShapeFlag>,
+  { priority, delay, ttr, idempotencyKey, key, keep, keepFailed, debounceId }: Pick<JobsFlags, ShapeFlag>,
   nameOf = (flag: ShapeFlag): string => `--${flag.replace(/[A-Z]/, '-$&').toLowerCase()}`
 ): Omit<NewJob, 'body'> {
   checkTubes([tube])
-  if (ownId !== undefined && debounceId !== undefined) {
-    throw new CliError('--own-id keeps the first job and --debounce-id the last; use one of them', exitCode.usage)
+  if (idempotencyKey !== undefined && debounceId !== undefined) {
+    throw new CliError(
+      '--idempotency-key keeps the first job and --debounce-id the last; use one of them',
+      exitCode.usage
+    )
   }
   return {
     tube,
     priority: priority === undefined ? jobDefaults.priority : parsePriority(nameOf('priority'), priority),
     delayMs: delay === undefined ? 0 : parseJobSpan(nameOf('delay'), delay),
     ttrMs: ttr === undefined ? jobDefaults.ttrMs : parseJobSpan(nameOf('ttr'), ttr, 1),
-    uniqueId: ownId === undefined ? undefined : checkText(nameOf('ownId'), ownId, ownIdBytesMax),
+    uniqueId: idempotencyKey === undefined
+      ? undefined
+      : checkText(nameOf('idempotencyKey'), idempotencyKey, idempotencyKeyBytesMax),
     key: key === undefined ? undefined : checkText(nameOf('key'), key, jobBounds.keyBytesMax),
     keepMs: keep === undefined ? undefined : parseKeep(nameOf('keep'), keep),
     keepFailedMs: keepFailed === undefined ? undefined : parseKeepFailed(nameOf('keepFailed'), keepFailed),

@@ -5,19 +5,23 @@ import { CliError, exitCode } from '../failure.ts'
 import { printJson, printLine } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { type JobsFlags, parseJobIds } from './job-arguments.ts'
-import { findByOwnId } from './own-id.ts'
+import { findByIdempotencyKey } from './idempotency-key.ts'
 
 const reasonsMax = 10
 
 /** @throws CliError  a job is finished or unknown; the first such job gives the exit code */
 export async function cancelJobs (
   { cluster }: Session,
-  { ownId, json }: JobsFlags,
+  { idempotencyKey, json }: JobsFlags,
   names: readonly string[]
 ): Promise<void> {
-  if (ownId !== undefined && names.length > 1) throw new CliError('--own-id needs exactly one tube', exitCode.usage)
+  if (idempotencyKey !== undefined && names.length > 1) {
+    throw new CliError('--idempotency-key needs exactly one tube', exitCode.usage)
+  }
   const client = new JobClient(cluster)
-  const ids = ownId === undefined ? parseJobIds(names) : [await findByOwnId(client, names[0]!, ownId)]
+  const ids = idempotencyKey === undefined
+    ? parseJobIds(names)
+    : [await findByIdempotencyKey(client, names[0]!, idempotencyKey)]
   const results: Array<{ readonly id: number, readonly found: Awaited<ReturnType<JobClient['cancel']>> }> = []
   try {
     for (const id of ids) {

@@ -30,7 +30,7 @@ import {
   tubeAsJson,
   tubesAsText
 } from './jobs-view.ts'
-import { findByOwnId } from './own-id.ts'
+import { findByIdempotencyKey } from './idempotency-key.ts'
 import { printJson, printLine, printNote } from '../terminal/output.ts'
 import { plural } from '../terminal/table.ts'
 import { reject } from '../terminal/times.ts'
@@ -77,7 +77,7 @@ async function throwUnknownTube (client: JobClient, target: TargetFlags, name: s
 
 export async function peekJobs (
   { cluster, config }: Session,
-  { state, ownId, json }: JobsFlags,
+  { state, idempotencyKey, json }: JobsFlags,
   name: string
 ): Promise<void> {
   // Done jobs are listed only on request, because they need no attention.
@@ -86,9 +86,9 @@ export async function peekJobs (
   if (wanted.length === 0) reject('--state', state!, 'ready, delayed, reserved, buried, blocked, failed or done')
   const client = new JobClient(cluster)
   const count = config.count < 0 ? defaultCount : config.count
-  if (ownId !== undefined) {
-    if (state !== undefined) throw new CliError('--own-id cannot be combined with --state', exitCode.usage)
-    return await peekJob(client, await findByOwnId(client, name, ownId), count, json)
+  if (idempotencyKey !== undefined) {
+    if (state !== undefined) throw new CliError('--idempotency-key cannot be combined with --state', exitCode.usage)
+    return await peekJob(client, await findByIdempotencyKey(client, name, idempotencyKey), count, json)
   }
   // A number is a job id, unless --state shows that it is the name of a tube.
   if (state === undefined && isJobId(name)) return await peekJob(client, Number(name), count, json)

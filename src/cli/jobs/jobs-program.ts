@@ -8,7 +8,7 @@ const commands = async (): Promise<typeof import('./jobs-commands.ts')> => await
 const resultOption = ['--result <text>', 'result of the job, which is stored if it has --keep or a parent'] as const
 const errorOption = ['--error <text>', 'why the job has failed; the first 256 bytes are kept'] as const
 const stackOption = ['--stack <text>', 'stack trace of --error; the first 4 KiB are kept'] as const
-const ownIdOption = ['--own-id <id>', 'idempotency key of the job; the argument is then its tube'] as const
+const idempotencyKeyOption = ['--idempotency-key <key>', 'names the job; the argument is then its tube'] as const
 
 export function addJobsCommands (program: Command): void {
   const jobs = program.command('jobs').description('put, reserve, inspect and manage jobs')
@@ -39,9 +39,9 @@ export function addJobsCommands (program: Command): void {
     .option('--priority <n>', 'the job with the smallest number goes first (default: 1024)')
     .option('--delay <duration>', 'delay before the job is ready, such as 90s, 30m or P1D')
     .option('--ttr <duration>', 'time to run: how long a worker may hold the job before it is released (default: 60s)')
-    .option('--own-id <id>', 'idempotency key: no second job is put while the tube has a job with this key')
+    .option('--idempotency-key <key>', 'no second job is put while the tube has a job with this key')
     .option('--debounce-id <id>', "replace the tube's delayed or ready job that was put with this id")
-    .option('--key <key>', 'tenant of the job: workers are shared fairly among the keys of a tube')
+    .option('--key <key>', 'fairness key, such as a tenant: workers are shared fairly among the keys of a tube')
     .option('--keep <duration>', 'keep the job with its result for this long after it is done, up to 7d')
     .option('--keep-failed <duration>', 'cancel the job once it has been buried for this long (default: never)')
     .addHelpText('after', '\nBy default, a Task of the job library expects bodies and results to be JSON.')
@@ -58,7 +58,7 @@ export function addJobsCommands (program: Command): void {
         '   "children": [{"tube": "resize", "body": {"file": "cat.png"}}]}\n' +
         'Each job may have priority, delay, ttr, key, keep and keepFailed, as the flags of put. ' +
         'The keepFailed of the root is the default for all jobs. A body that is a string is ' +
-        'stored without its quotes, and any other as typed, without its white space. The root may have ownId, and ' +
+        'stored without its quotes, and any other as typed, without its white space. The root may have idempotencyKey, and ' +
         '"onChildFailure": "run" to let parents ignore buried children.'
     )
   add(
@@ -75,7 +75,7 @@ export function addJobsCommands (program: Command): void {
         'Once it has reached the brokers, it waits through their outages.'
     )
   add(
-    'reserve <tubes...>',
+    'reserve <tube...>',
     'reserve the next job, print its body and delete it',
     ['reserve emails', 'reserve emails newsletters --count 10 --wait-timeout 1s', 'reserve emails --then keep --json'],
     async (session, flags, tubes) =>
@@ -110,7 +110,7 @@ export function addJobsCommands (program: Command): void {
   add('peek <job-or-tube>', 'show a job by its id, or the next jobs of a tube, without reserving them', [
     'peek 17',
     'peek emails',
-    'peek emails --own-id welcome-anna',
+    'peek emails --idempotency-key welcome-anna',
     'peek emails --state buried --count 100'
   ], async (session, flags, [name]) => await (await commands()).peekJobs(session, flags, name!))
     .option(
@@ -118,7 +118,7 @@ export function addJobsCommands (program: Command): void {
       'only jobs of the tube that are ready, delayed, reserved, buried, blocked, failed or done'
     )
     .option('--count <n>', 'maximum number of jobs per state or of children, up to 1000 (default: 20)')
-    .option(...ownIdOption)
+    .option(...idempotencyKeyOption)
   add('search <tube> <text>', 'find the unfinished jobs whose body or last error contains a text, in any case', [
     'search emails anna@example.com',
     'search emails timeout --state buried --count 100'
@@ -130,17 +130,17 @@ export function addJobsCommands (program: Command): void {
     'cancel unfinished jobs, even while they run',
     [
       'cancel 17 18',
-      'cancel emails --own-id welcome-anna'
+      'cancel emails --idempotency-key welcome-anna'
     ],
     async (session, flags, names) => await (await import('./jobs-cancel-command.ts')).cancelJobs(session, flags, names)
   )
-    .option(...ownIdOption)
+    .option(...idempotencyKeyOption)
     .addHelpText(
       'after',
       '\nA cancelled job is not retried, and its result is discarded. In a flow, its descendants are cancelled too, ' +
         'and so is the rest of the flow unless it has "onChildFailure": "run".'
     )
-  add('kick <tubes...>', 'make the buried jobs of tubes ready again', [
+  add('kick <tube...>', 'make the buried jobs of tubes ready again', [
     'kick emails',
     'kick emails --count 1',
     'kick --id 17'
@@ -198,7 +198,7 @@ export function addJobsCommands (program: Command): void {
     async (session, flags, [tube]) => await (await import('./jobs-limit-command.ts')).limitTube(session, flags, tube!)
   )
     .option('--concurrency <n>', 'most jobs that are reserved at once')
-    .option('--key-concurrency <n>', 'most jobs of one key that are reserved at once')
+    .option('--key-concurrency <n>', 'most jobs of one fairness key that are reserved at once')
     .option('--rate <n/period>', 'most reservations in any period of up to a day, such as 100/1s or 1/10m')
     .option('--burst <n>', 'make the rate an average, and let an idle tube save up this many reservations')
     .option('--attempts <n>', 'bury a job that loses its worker or exceeds its time to run after this many attempts')

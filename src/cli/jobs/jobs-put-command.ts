@@ -26,12 +26,12 @@ export async function putJobs (
   tube: string,
   text: string | undefined
 ): Promise<void> {
-  const { file, whole = false, ownId, debounceId } = flags
+  const { file, whole = false, idempotencyKey, debounceId } = flags
   if (text !== undefined && (file !== undefined || whole)) {
     throw new CliError('a body argument cannot be combined with --file or --whole', exitCode.usage)
   }
-  if ((ownId ?? debounceId) !== undefined && text === undefined && !whole) {
-    const flag = ownId === undefined ? '--debounce-id' : '--own-id'
+  if ((idempotencyKey ?? debounceId) !== undefined && text === undefined && !whole) {
+    const flag = idempotencyKey === undefined ? '--debounce-id' : '--idempotency-key'
     throw new CliError(`${flag} is for one job; give its text, or use --whole`, exitCode.usage)
   }
   const shape = parseJobShape(tube, flags)
@@ -54,7 +54,7 @@ export async function putJobs (
       const put = await client.put(batch.map(body => ({ ...shape, body })))
       open = 0
       count += put.length
-      for (const job of put) show(job, flags.json, ownId)
+      for (const job of put) show(job, flags.json, idempotencyKey)
     }
   } catch (error) {
     const { text, code } = stop.code === undefined
@@ -85,9 +85,13 @@ function describeStored (count: number, open: number): string {
     (open === 0 ? '' : `, and perhaps up to ${open} more, which the broker did not acknowledge`)
 }
 
-function show ({ id, isNew }: { readonly id: number, readonly isNew: boolean }, json = false, ownId = ''): void {
+function show (
+  { id, isNew }: { readonly id: number, readonly isNew: boolean },
+  json = false,
+  idempotencyKey = ''
+): void {
   console.log(json ? JSON.stringify({ id, isNew }) : String(id))
-  if (!isNew && !json) printNote(`job ${id} already has the idempotency key ${ownId}; no new job was put`)
+  if (!isNew && !json) printNote(`job ${id} already has the idempotency key ${idempotencyKey}; no new job was put`)
 }
 
 function inputOf (path: string | undefined, isWhole: boolean, signal: AbortSignal): AsyncIterable<Buffer> {

@@ -17,7 +17,7 @@ export function addLogCommands (program: Command): void {
         'log inspect data/topics/00000000000000000000000000000001-0/00000000000000000000.log --records'
       ) +
         '\nThe folder of a partition is topics/TOPIC-ID-PARTITION in the data folder; ' +
-        'list-topics shows the id, which is written without dashes there.'
+        'topic list shows the id, which is written without dashes there.'
     )
     .action(async (path: string, flags: InspectFlags) =>
       await (await import('./log-command.ts')).inspectLog(path, flags)

@@ -1,25 +1,17 @@
 /** `consume` reads one or all partitions directly from their leaders, and prints plain lines or JSON lines. */
-import {
-  type DamagedBatch,
-  messagesIn,
-  readBatches,
-  type ReadPosition,
-  type ReceivedMessage
-} from '../../client/reader/topic-reader.ts'
+import { type DamagedBatch, messagesIn, readBatches, type ReadPosition } from '../../client/reader/topic-reader.ts'
 import type { Cluster } from '../../client/cluster/cluster.ts'
 import { ClosedError } from '../../client/errors/connection-error.ts'
 import { RingMQError } from '../../client/errors/error.ts'
 import type { Session } from '../client-session.ts'
 import { type ConsumeFlags, findRange } from './consume-range.ts'
-import { messageAsJson, printNote } from '../terminal/output.ts'
-import { GatheredOutput, isStdoutClosed } from '../terminal/stdout.ts'
+import { MessagePrinter } from './message-printer.ts'
+import { printNote } from '../terminal/output.ts'
+import { isStdoutClosed } from '../terminal/stdout.ts'
 import { onStopSignal } from '../terminal/stop-signal.ts'
 import { plural } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 
-const newline = Buffer.from('\n')
-const tab = Buffer.from('\t')
-const nothing = Buffer.alloc(0)
 /** The interval at which --follow checks for new partitions. */
 const growthMs = 5000
 
@@ -30,19 +22,22 @@ const growthMs = 5000
 export async function consume (session: Session, flags: ConsumeFlags): Promise<void> {
   const { config, cluster, logger } = session
   const stop = new AbortController()
-  const { topic: name, positions, grows, isolation, isWanted } = await findRange(session, flags, stop.signal)
-  const countMax = config.count < 0 ? Infinity : config.count
+  const groups = flags.group === undefined ? undefined : await import('./consume-group.ts')
+  groups?.checkGroupFlags(flags)
+  const { topic: name, positions: whole, grows, isolation, isWanted } = await findRange(session, flags, stop.signal)
+  const printer = new MessagePrinter(config, flags)
+  if (config.count === 0) return
+  if (groups !== undefined && flags.follow === true) return await groups.followAsMember(session, flags, printer)
+  const group = await groups?.resumeGroup(session, flags.group!, whole)
+  const positions = group?.positions ?? whole
 
   // Closing the connections also ends a wait for a response or for a new leader.
   const allowSignals = onStopSignal(() => {
     stop.abort()
     cluster.close()
   })
-  const output = new GatheredOutput()
-  let count = 0
   let heldCount = 0
   try {
-    if (countMax === 0) return
     for await (const fetched of readBatches(cluster, name, positions, stop.signal, {
       growthMs: flags.follow === true && grows ? growthMs : undefined,
       isolation,
@@ -53,21 +48,17 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
           `skipped unreadable offsets ${first} to ${last} of partition ${fetched.partition}: ${reason}`
         )
       }
+      let nextOffset = 0
       for (const message of messagesIn(fetched, onDamage)) {
         if (!isWanted(message)) continue
-        output.write(
-          flags.json === true
-            ? [
-              Buffer.from(JSON.stringify({ topic: name, partition: fetched.partition, ...messageAsJson(message) })),
-              newline
-            ]
-            : plainLine(message, flags.withKeys === true)
-        )
-        if (output.isFull) await output.flush()
-        if (++count >= countMax || isStdoutClosed()) stop.abort()
+        printer.print(fetched.partition, message)
+        nextOffset = message.offset + 1
+        if (printer.isFull) await printer.flush()
+        if (printer.remaining === 0) stop.abort()
         if (stop.signal.aborted) break
       }
-      await output.flush() // Show these messages before waiting for more.
+      await printer.flush() // Show these messages before waiting for more.
+      if (nextOffset > 0 && !isStdoutClosed()) await group?.commit(fetched.partition, nextOffset)
       if (stop.signal.aborted) break
     }
     if (isolation === 'read-committed' && !stop.signal.aborted) heldCount = await countHeld(cluster, name, positions)
@@ -76,24 +67,18 @@ export async function consume (session: Session, flags: ConsumeFlags): Promise<v
   } finally {
     allowSignals()
   }
-  logger?.info({ topic: name, messages: count }, 'messages consumed')
+  logger?.info({ topic: name, messages: printer.count }, 'messages consumed')
   if (heldCount > 0) {
     printNote(
       `note: an open transaction holds up further messages in ${plural(heldCount, 'partition')}; see ${
-        commandLine(`transactions list --topic ${name}`, config)
+        commandLine(`transactions list ${name}`, config)
       }`
     )
-  } else if (count === 0 && flags.follow !== true && process.stderr.isTTY) {
+  } else if (printer.count === 0 && flags.follow !== true && process.stderr.isTTY) {
     printNote(
-      `no messages in ${name} from that position on; see ${commandLine(`describe-topic --topic ${name}`, config)}`
+      `no messages in ${name} from that position on; see ${commandLine(`topic describe ${name}`, config)}`
     )
   }
-}
-
-/** With keys, a tombstone has no tab, which distinguishes it from an empty value. */
-function plainLine ({ key, value }: ReceivedMessage, showsKey: boolean): Uint8Array[] {
-  if (!showsKey) return [value ?? nothing, newline]
-  return value === null ? [key ?? nothing, newline] : [key ?? nothing, tab, value, newline]
 }
 
 /** Counts the partitions in which reading stopped at an open transaction. */

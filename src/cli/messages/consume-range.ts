@@ -17,7 +17,7 @@ import { chosenPartitions, offsetsFrom, parsePlace } from './positions.ts'
 import { parseMoment, reject } from '../terminal/times.ts'
 
 export interface ConsumeFlags extends ClientFlags {
-  readonly clientRack?: string
+  readonly group?: string
   readonly from?: string
   readonly until?: string
   readonly withKeys?: boolean
@@ -100,7 +100,7 @@ export async function findRange (
   }
 }
 
-function parseIsolation ({ committed = false, isolation }: ConsumeFlags): Isolation {
+export function parseIsolation ({ committed = false, isolation }: ConsumeFlags): Isolation {
   if (isolation === undefined) return committed ? 'read-committed' : 'read-uncommitted'
   // Also accept Kafka's spelling, which has an underscore.
   const level = isolation.replace('_', '-')
@@ -149,7 +149,7 @@ async function startOf (
   const offset = Number(text)
   if (offset < start || (offset > end && !await isReached(cluster, topic, { partition, offset }))) {
     throw new CliError(
-      `partition ${partition} holds offsets from ${start} up to ${end}, not ${offset}; use --offset earliest or latest`,
+      `partition ${partition} holds offsets from ${start} up to ${end}, not ${offset}; use --from earliest or latest`,
       exitCode.notFound
     )
   }

@@ -9,7 +9,7 @@ import { placeOf, requireTopic, type Session } from '../client-session.ts'
 import { CliError, describeFailure, exitCode } from '../failure.ts'
 import { type InputFile, noteEncoding, openFile, readBytes } from '../terminal/input.ts'
 import { LineSplitter } from '../terminal/lines.ts'
-import { printLine, printNote } from '../terminal/output.ts'
+import { printNote, printResult } from '../terminal/output.ts'
 import { showProgress } from '../terminal/progress.ts'
 import { parseAcks, parseCompression } from './produce-arguments.ts'
 import { type Envelope, envelopeOf, parseJsonLine, type ProduceFlags } from './produce-input.ts'
@@ -26,13 +26,17 @@ export async function produce ({ config, cluster, logger }: Session, flags: Prod
   const compression = parseCompression(flags.compression ?? 'none')
   const acks = parseAcks(flags.acks ?? 'all')
   if (flags.file !== undefined && flags.message !== undefined) {
-    throw new CliError('--message and --file exclude each other', exitCode.usage)
+    throw new CliError('a message text and --file exclude each other', exitCode.usage)
   }
   const isTombstone = flags.tombstone === true
   if (isTombstone && (flags.key === undefined || (flags.file ?? flags.message) !== undefined)) {
-    throw new CliError('--tombstone needs --key, and excludes --message and --file', exitCode.usage)
+    throw new CliError('--tombstone needs --key, and excludes a message text and --file', exitCode.usage)
   }
   const file = flags.file === undefined ? undefined : openFile(flags.file)
+  const hasText = file === undefined && (isTombstone || config.message !== '' || flags.message !== undefined)
+  if (flags.idempotencyKey !== undefined && !hasText) {
+    throw new CliError('--idempotency-key names one message, so it needs a text instead of lines', exitCode.usage)
+  }
   const envelope = envelopeOf(flags)
   const startedMs = systemClock.monotonicMs()
   const writer = await openWriter(cluster, {
@@ -41,10 +45,10 @@ export async function produce ({ config, cluster, logger }: Session, flags: Prod
     acks,
     compression,
     delay: flags.delay === undefined ? undefined : parseSpan('--delay', flags.delay),
-    messageGroup: flags.messageGroup
+    messageGroup: flags.messageGroup,
+    idempotencyKey: flags.delay === undefined ? undefined : flags.idempotencyKey
   })
   const sender = new Sender(writer, envelope, flags.fromJson === true)
-  const hasText = file === undefined && (isTombstone || config.message !== '' || flags.message !== undefined)
 
   const stop = new StopSignal()
   try {
@@ -71,16 +75,18 @@ export async function produce ({ config, cluster, logger }: Session, flags: Prod
   const offsets = [...writer.lastOffsets].sort(([a], [b]) => a - b).map(([partition, offset]) =>
     `${partition}:${offset}`
   )
-  printLine(
+  const duplicates = writer instanceof TopicWriter ? writer.duplicates : 0
+  printResult(
+    flags,
     `produced ${messages} ${messages === 1 ? 'message' : 'messages'} (${formatBytes(bytes)}) to ${topic} in ${
       seconds.toFixed(2)
     } s: ` +
       `${Math.round(messages / seconds)} messages/s, ${formatBytes(Math.round(bytes / seconds))}/s` +
       (offsets.length === 0
         ? ''
-        : `; last offset by partition: ${offsets.slice(0, 10).join(' ')}${offsets.length > 10 ? ' …' : ''}`)
+        : `; last offset by partition: ${offsets.slice(0, 10).join(' ')}${offsets.length > 10 ? ' …' : ''}`),
+    { topic, messages, bytes, duplicates, lastOffsets: Object.fromEntries(writer.lastOffsets) }
   )
-  const duplicates = writer instanceof TopicWriter ? writer.duplicates : 0
   if (duplicates > 0) {
     printNote(
       `note: ${duplicates} of them ${duplicates === 1 ? 'was a duplicate' : 'were duplicates'} and left out, ` +

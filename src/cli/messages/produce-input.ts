@@ -10,6 +10,7 @@ export interface ProduceFlags extends ClientFlags {
   readonly header?: readonly string[]
   readonly timestamp?: string
   readonly fromJson?: boolean
+  readonly idempotencyKey?: string
   readonly delay?: string
   readonly messageGroup?: string
 }
@@ -27,11 +28,19 @@ export interface Envelope {
 const jsonFields = ['key', 'keyBase64', 'value', 'valueBase64', 'headers', 'timestamp', 'topic', 'partition', 'offset']
 
 /** @throws CliError */
-export function envelopeOf ({ key, header = [], timestamp }: ProduceFlags): Envelope {
+export function envelopeOf (
+  { key, header = [], timestamp, idempotencyKey, delay, messageGroup }: ProduceFlags
+): Envelope {
+  const headers = header.map(parseHeader)
+  if (idempotencyKey !== undefined && delay === undefined) {
+    headers.push(['ringmq-id', idempotencyKey])
+    // Each partition drops its own duplicates, so a repetition must reach the same one. A message group ensures that.
+    if (messageGroup === undefined) key ??= idempotencyKey
+  }
   return {
     key: key === undefined ? null : Buffer.from(key),
     timestamp: timestamp === undefined ? undefined : parseTimestamp(timestamp),
-    ...encoded(header.map(parseHeader).map(([key, value]) => ({ key, value: Buffer.from(value) })))
+    ...encoded(headers.map(([key, value]) => ({ key, value: Buffer.from(value) })))
   }
 }
 

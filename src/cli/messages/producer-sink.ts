@@ -17,6 +17,7 @@ const bytesMax = 4 * 2 ** 20
 export interface SinkOptions extends TopicWriterOptions {
   readonly delay: number | undefined
   readonly messageGroup: string | undefined
+  readonly idempotencyKey: string | undefined
 }
 
 export class ProducerSink {
@@ -41,10 +42,21 @@ export class ProducerSink {
   offer (value: Uint8Array | null, { key, timestamp, headers: list, block }: Envelope): boolean {
     if (this.#failure !== undefined) throw this.#failure
     if (this.#inFlight.length >= messagesMax || this.#bytes >= bytesMax) return false
-    const { topic, partition, delay } = this.#options
+    const { topic, partition, delay, idempotencyKey } = this.#options
     const headers = groupHeaders(list.map(({ key, value }) => [key, value]))
     this.#bytes += (key?.length ?? 0) + (value?.length ?? 0) + block.length
-    this.#inFlight.push(this.#store({ topic, partition, key, value, headers, timestamp, delay }))
+    this.#inFlight.push(
+      this.#store({
+        topic,
+        partition,
+        key,
+        value,
+        headers,
+        timestamp,
+        delay,
+        ...idempotencyKey !== undefined && { idempotencyKey }
+      })
+    )
     return true
   }
 

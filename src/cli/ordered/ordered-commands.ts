@@ -42,7 +42,7 @@ export async function describeGroups (
   { json }: ClientFlags,
   messageGroups: readonly string[]
 ): Promise<void> {
-  if (config.topic === '') throw new CliError('no topic named; use --topic NAME', exitCode.usage)
+  if (config.topic === '') throw new CliError('no topic named; use --help for examples', exitCode.usage)
   const groups = await placedGroups(cluster, config.topic, messageGroups)
   if (json === true) return printJson(groups)
   for (const { messageGroup, slot, partition } of groups) {

@@ -11,12 +11,11 @@ export function addOrderedCommands (program: Command): void {
   )
 
   add(
-    'list',
+    'list [topic]',
     'list topics with ordered messages',
     ['list'],
     commands => commands.listOrdered
   )
-    .option('--topic <name>', 'only this topic')
   add(
     'describe <groups...>',
     'show the partitions of message groups',
@@ -25,12 +24,11 @@ export function addOrderedCommands (program: Command): void {
   )
     .option('--topic <name>', 'their topic')
   add(
-    'release',
+    'release [topic]',
     'free the slots of a topic that all groups have read, so that added partitions get their share',
-    ['release --topic events --delete-messages'],
+    ['release events --delete-messages'],
     commands => commands.releaseOrdered
   )
-    .option('--topic <name>', 'the topic')
     .option('--delete-messages', 'delete its messages, which a later group would read out of order')
     .option('--old-producers-stopped', 'confirm that no ordered producer of an earlier version or other library runs')
 }

@@ -19,6 +19,7 @@ import { findProfile, findProfileValues, noSuchProfile } from './target.ts'
 
 interface AddFlags extends Partial<Omit<ProfileValues, 'brokers'>> {
   readonly from?: string
+  readonly ifNotExists?: boolean
   readonly broker?: readonly string[]
 }
 
@@ -33,9 +34,10 @@ const loginKeys = [
   'tokenFile'
 ]
 
-export function addProfile (name: string, { from, broker, ...flags }: AddFlags): void {
+export function addProfile (name: string, { from, broker, ifNotExists, ...flags }: AddFlags): void {
   if (!isProfileName(name)) reject('the name', name, '1 to 64 letters, digits, "_" or "-"')
   if (savedProfileNames().includes(name)) {
+    if (ifNotExists === true) return printLine(`profile ${name} exists already`)
     throw new CliError(`profile ${name} exists already; first use: ${commandLine(`profile remove ${name}`)}`)
   }
   if (from === undefined && broker === undefined) {

@@ -1,6 +1,6 @@
 /** Defines the `ringmq profile` commands, with their flags and help. */
 import type { Command } from 'commander'
-import { collect } from '../client-session.ts'
+import { collect } from '../command.ts'
 import { examples } from '../help.ts'
 
 export function addProfileCommands (program: Command): void {
@@ -20,6 +20,7 @@ export function addProfileCommands (program: Command): void {
     .option('--username <name>', 'log in as this user')
     .option('--password-file <file>', 'file with the password (default: RINGMQ_PASSWORD, else a prompt)')
     .option('--token-file <file>', 'file with an OAuth access token')
+    .option('--if-not-exists', 'succeed if the profile exists, and leave it unchanged')
     .addHelpText(
       'after',
       examples(

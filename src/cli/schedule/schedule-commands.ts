@@ -190,7 +190,9 @@ async function flowOf (flags: ScheduleFlags): Promise<ScheduledJob> {
   if (misplaced !== undefined) throw usage(`--flow and ${flagOf(misplaced)} exclude each other`)
   const jobs = await readFlow(flags.flow === '-' ? undefined : flags.flow)
   const { tube, uniqueId, delayMs } = jobs.at(-1)!
-  if (uniqueId !== undefined || delayMs > 0) throw usage('the root of a scheduled flow cannot have ownId or delay')
+  if (uniqueId !== undefined || delayMs > 0) {
+    throw usage('the root of a scheduled flow cannot have idempotencyKey or delay')
+  }
   if (tube !== (flags.tube ?? tube)) throw usage(`the root of the flow is in tube ${tube}, and not in ${flags.tube}`)
   return scheduledFlow(jobs)
 }
@@ -218,7 +220,7 @@ const placeText = (place: Place): string => 'tube' in place ? `tube ${place.tube
 function parseTiming (flags: ScheduleFlags, kind: 'messages' | 'jobs'): Timing {
   const { cron, timeZone, every, everyOffset, window, missed, overlap } = flags
   if ((cron === undefined) === (every === undefined)) {
-    throw usage("specify the ticks with either --cron '0 9 * * *' or --every 5m")
+    throw usage("specify the times with either --cron '0 9 * * *' or --every 5m")
   }
   const span = (flag: string, text?: string): number | undefined => text === undefined ? text : parseSpan(flag, text)
   return timingOf({

@@ -22,13 +22,15 @@ interface CertificateFlags {
   readonly valid?: string
   readonly only?: boolean
   readonly out?: string
+  readonly ifNotExists?: boolean
 }
 
 const pathsIn = (dir: string): ReturnType<typeof securityPaths> => securityPaths(expandHome(dir))
 
-export async function init (dir: string, hosts: readonly string[]): Promise<void> {
-  await initSecurity(expandHome(dir), hosts)
+export async function init (dir: string, hosts: readonly string[], { ifNotExists }: CertificateFlags): Promise<void> {
   const { brokerDir, brokerCert, ca, caKey, profile, clientProperties } = pathsIn(dir)
+  if (ifNotExists === true && [ca, brokerCert].every(existsSync)) return printLine(`${dir} exists already`)
+  await initSecurity(expandHome(dir), hosts)
   for (
     const line of [
       `wrote ${dir}; ${describeCertificate(readCertificate(brokerCert))}`,
@@ -55,12 +57,14 @@ export async function renew (dir: string, hosts: readonly string[], { valid, onl
   printDelivery(brokerCert, brokerKey)
 }
 
-export async function issue (dir: string, name: string, { valid = '365d', out }: CertificateFlags): Promise<void> {
+export async function issue (dir: string, name: string, flags: CertificateFlags): Promise<void> {
+  const { valid = '365d', out, ifNotExists } = flags
   // These characters need no escaping in a subject, and the name is also that of a folder.
   if (!/^\w[\w.@-]{0,63}$/.test(name)) reject('the name', name, '1 to 64 letters, digits, ".", "@", "_" or "-"')
   const authority = openAuthority(expandHome(dir))
   const { cert, key } = await authority.issue({ commonName: name, validMs: parseValidity(valid) })
   const folder = out === undefined ? join(pathsIn(dir).clients, name) : expandHome(out)
+  if (ifNotExists === true && existsSync(join(folder, 'cert.pem'))) return printLine(`${folder} exists already`)
   createFiles([
     { path: join(folder, 'cert.pem'), text: cert, isPublic: true },
     { path: join(folder, 'key.pem'), text: key },

@@ -1,7 +1,6 @@
 /** Defines `ringmq whoami` and the `ringmq security` commands, with their flags and help. */
 import { Argument, type Command } from 'commander'
 import { addClientCommand } from '../client-command.ts'
-import { addConnectionFlags, type ClientFlags, withSession } from '../client-session.ts'
 import { examples } from '../help.ts'
 import type { RotationStep } from './secret-rotation.ts'
 
@@ -18,7 +17,8 @@ export function addSecurityCommands (program: Command): void {
     ['init security localhost', "init production broker-1.example.com broker-2.example.com:9093 '*.ringmq.svc'"],
     'Name every host by which clients reach a broker. No existing file is overwritten.'
   )
-    .action(async (dir: string, hosts: string[]) => await (await load()).init(dir, hosts))
+    .option('--if-not-exists', 'succeed if the folder is set up already, and leave it unchanged')
+    .action(async (dir: string, hosts: string[], flags: object) => await (await load()).init(dir, hosts, flags))
   addClientCommand(
     group,
     'status',
@@ -43,6 +43,7 @@ export function addSecurityCommands (program: Command): void {
   )
     .option('--valid <duration>', 'how long the certificate is valid (default: 365d)')
     .option('--out <folder>', 'where to write it (default: DIR/clients/NAME)')
+    .option('--if-not-exists', 'succeed if that folder has a certificate, and leave it unchanged')
     .action(async (dir: string, name: string, flags: object) => await (await load()).issue(dir, name, flags))
   add(
     'revoke <dir> <certificate>',
@@ -80,11 +81,8 @@ export function addSecurityCommands (program: Command): void {
   )
     .action(async (dir: string) => await (await load()).resetAdmin(dir))
 
-  addConnectionFlags(program.command('whoami').description('show the principal that the brokers see for this client'))
-    .option('--json', 'JSON instead of text')
-    .addHelpText('after', examples('whoami', 'whoami --command-config security/client.properties'))
-    .action(async (flags: ClientFlags) => {
-      const { whoAmI } = await import('./status-commands.ts')
-      await withSession('whoami', flags, async session => await whoAmI(session, flags))
-    })
+  addClientCommand(program, 'whoami', 'show the principal that the brokers see for this client', [
+    'whoami',
+    'whoami --profile security/client.properties'
+  ], async (session, flags) => await (await import('./status-commands.ts')).whoAmI(session, flags))
 }

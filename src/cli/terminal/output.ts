@@ -52,8 +52,9 @@ export function contentAsText ({ key, value, headers }: Content, format = bytesA
   ].join('  ')
 }
 
-/** Prints what a command did. With --json the line goes to stderr, so that stdout has only JSON. */
-export function printResult ({ json }: { readonly json?: boolean }, text: string): void {
-  if (json === true) printNote(text)
-  else printLine(text)
+/** Prints what a command did. With --json the line goes to stderr, and stdout has only `result`. */
+export function printResult ({ json }: { readonly json?: boolean }, text: string, result?: object): void {
+  if (json !== true) return printLine(text)
+  printNote(text)
+  if (result !== undefined) printJson(result)
 }

@@ -21,8 +21,9 @@ export async function addTopicPartitions ({ config, cluster }: Session, flags: T
   if (flags.partitions === undefined) {
     throw new CliError('no number given; use --partitions N, where N is the new total', exitCode.usage)
   }
-  await addPartitions(cluster, topic, config.partitions)
-  printResult(flags, `topic ${topic} has ${plural(config.partitions, 'partition')} now`)
+  const { partitions } = config
+  await addPartitions(cluster, topic, partitions)
+  printResult(flags, `topic ${topic} has ${plural(partitions, 'partition')} now`, { topic, partitions })
 }
 
 /** An offset at least this large that no partition has reached is probably a Unix time, and would delete everything. */

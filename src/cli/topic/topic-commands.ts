@@ -6,7 +6,7 @@ import { hasCleanupPolicy, topicSettings, withoutUnit } from '../../config/topic
 import { BrokerError } from '../../client/errors/broker-error.ts'
 import { type ClientFlags, requireTopic, type Session } from '../client-session.ts'
 import { CliError, exitCode } from '../failure.ts'
-import { printJson, printLine, printNote } from '../terminal/output.ts'
+import { printJson, printLine, printNote, printResult } from '../terminal/output.ts'
 import { plural, Table } from '../terminal/table.ts'
 import { commandLine } from '../command-line.ts'
 import type { TopicFlags } from './topic-changes.ts'
@@ -14,16 +14,18 @@ import { byDefault, planTopic } from './topic-plan.ts'
 
 export async function createTopic (session: Session, flags: TopicFlags): Promise<void> {
   try {
-    await create(session, settingsOf(flags))
+    await create(session, flags)
   } catch (error) {
     if (flags.ifNotExists !== true || !(error instanceof BrokerError) || error.code !== 'TOPIC_ALREADY_EXISTS') {
       throw error
     }
-    printLine(`topic ${session.config.topic} exists already`)
+    const { topic } = session.config
+    printResult(flags, `topic ${topic} exists already`, { topic, created: false })
   }
 }
 
-async function create ({ config, given, cluster }: Session, settings: readonly Setting[]): Promise<void> {
+async function create ({ config, given, cluster }: Session, flags: TopicFlags): Promise<void> {
+  const settings = settingsOf(flags)
   const topic = requireTopic(config)
   const { partitions, replicas, isReduced } = await planTopic(cluster, topic, {
     partitions: given.has('partitions') ? config.partitions : byDefault,
@@ -32,7 +34,8 @@ async function create ({ config, given, cluster }: Session, settings: readonly S
   // The default number of partitions is only reported, because scripts may rely on the order of a single partition.
   await suggesting(settings, () => cluster.createTopic(topic, config.partitions, replicas, settings))
   const copies = replicas === byDefault ? 'the default number of replicas' : plural(replicas, 'replica')
-  printLine(`created topic ${topic}: ${plural(config.partitions, 'partition')}, ${copies}`)
+  const shape = `${plural(config.partitions, 'partition')}, ${copies}`
+  printResult(flags, `created topic ${topic}: ${shape}`, { topic, created: true })
   if (partitions > config.partitions) {
     printNote(`note: the broker's default is ${partitions} partitions, but without --partitions this command creates 1`)
   }
@@ -48,25 +51,14 @@ export async function alterTopic ({ config, cluster }: Session, flags: ClientFla
   const topic = requireTopic(config)
   const settings = settingsOf(flags)
   if (settings.length === 0) {
-    throw new CliError('no setting named; use --config NAME=VALUE, and repeat it for more', exitCode.usage)
+    throw new CliError('no setting named; use --set NAME=VALUE, and repeat it for more', exitCode.usage)
   }
   const policy = settings.findLast(({ name }) => name === 'cleanup.policy')
   const before = policy && await cluster.topicSettings(topic)
-  await suggesting(
-    settings,
-    () =>
-      cluster.alterTopicSettings(
-        topic,
-        settings.map(({ name, value }) => ({ name, value: value === '' ? null : value }))
-      )
-  )
-  printLine(
-    `changed topic ${topic}: ${
-      settings.map(({ name, value }) => value === '' ? `${name} has its default again` : `${name} = ${value}`).join(
-        ', '
-      )
-    }`
-  )
+  const changes = settings.map(({ name, value }) => ({ name, value: value === '' ? null : value }))
+  await suggesting(settings, () => cluster.alterTopicSettings(topic, changes))
+  const texts = changes.map(({ name, value }) => `${name} ${value === null ? 'has its default again' : `= ${value}`}`)
+  printResult(flags, `changed topic ${topic}: ${texts.join(', ')}`, { topic, changes })
   if (policy && before && exposesKeys(before, policy.value === '' ? [] : [policy])) {
     printNote(
       `note: retention now deletes old keys of ${topic}, even their newest values, by retention.ms and ` +
@@ -89,8 +81,8 @@ interface Setting {
   readonly value: string
 }
 
-function settingsOf ({ settings = [] }: ClientFlags): Setting[] {
-  return settings.map(word => {
+function settingsOf ({ set = [] }: ClientFlags): Setting[] {
+  return set.map(word => {
     const [name = '', ...value] = word.split('=')
     return { name, value: withoutUnit(name, value.join('='), warning => printNote(`ringmq: ${warning}`)) }
   })
@@ -129,7 +121,7 @@ export async function listTopics ({ config, cluster }: Session, { json, internal
   }
   if (topics.length === 0) {
     const scope = cluster.isSecured ? 'that this client may see' : 'yet'
-    console.log(`no topics ${scope}; make one with: ${commandLine('create-topic --topic NAME', config)}`)
+    console.log(`no topics ${scope}; make one with: ${commandLine('topic create NAME', config)}`)
   } else {
     const table = new Table(['topic', 'partitions', 'replicas', 'id'])
     for (const { name, partitions, id } of topics) {
@@ -198,8 +190,8 @@ export async function describeTopic ({ config, cluster }: Session, { json }: Cli
   }
 }
 
-export async function deleteTopic ({ config, cluster }: Session): Promise<void> {
+export async function deleteTopic ({ config, cluster }: Session, flags: ClientFlags): Promise<void> {
   const topic = requireTopic(config)
   await cluster.deleteTopic(topic)
-  printLine(`deleted topic ${topic}`)
+  printResult(flags, `deleted topic ${topic}`, { topic })
 }

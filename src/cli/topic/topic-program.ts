@@ -1,141 +1,112 @@
-/**
- * Defines the `ringmq topic` commands, with their flags and help. Four of them also have a legacy top-level name, such
- * as `create-topic`.
- */
+/** Defines the `ringmq topic` commands, with their flags and help. */
+import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
-import { addClientFlags, addConnectionFlags, type Session, withSession, withTopicSettings } from '../client-session.ts'
-import { examples } from '../help.ts'
+import { acceptClientFileFlags, addClientCommand, type ClientRun } from '../client-command.ts'
+import { collect } from '../command.ts'
 import type { TopicFlags } from './topic-changes.ts'
 
-interface TopicCommand {
-  readonly name: string
-  /** The legacy top-level name. A command that has one accepts all flags of the legacy command line. */
-  readonly original?: string
-  readonly about: string
-  /** The shared legacy flags that this command uses and shows in its help. */
-  readonly uses?: readonly string[]
-  readonly flags?: ReadonlyArray<[flag: string, about: string]>
-  /** Whether `--config` also accepts topic settings. */
-  readonly hasSettings?: boolean
-  readonly examples: readonly string[]
-  readonly note?: string
-  readonly load: () => Promise<(session: Session, flags: TopicFlags) => Promise<void>>
+const load = async () => ({ ...await import('./topic-commands.ts'), ...await import('./topic-changes.ts') })
+
+/** These commands also have a name at the top level, which the help does not list. */
+const otherNames: Readonly<Record<string, string>> = {
+  'create [topic]': 'create-topic [topic]',
+  list: 'list-topics',
+  'describe [topic]': 'describe-topic [topic]',
+  'delete [topic]': 'delete-topic [topic]'
 }
-
-const present = async (): Promise<typeof import('./topic-commands.ts')> => await import('./topic-commands.ts')
-const changes = async (): Promise<typeof import('./topic-changes.ts')> => await import('./topic-changes.ts')
-const json: [string, string] = ['--json', 'JSON instead of a table']
-const topicFlag: [string, string] = ['--topic <name>', 'topic']
-
-const commands: readonly TopicCommand[] = [
-  {
-    name: 'create',
-    original: 'create-topic',
-    about: 'create a topic',
-    uses: ['topic', 'partitions', 'replicas'],
-    flags: [['--if-not-exists', 'succeed if the topic exists, and leave it unchanged']],
-    hasSettings: true,
-    examples: [
-      '--topic demo --partitions 3',
-      '--topic demo --config retention.ms=86400000 --config segment.bytes=67108864',
-      '--topic prices --config cleanup.policy=compact'
-    ],
-    note: '--config NAME=VALUE sets a topic setting; repeat it for more.',
-    load: async () => (await present()).createTopic
-  },
-  {
-    name: 'list',
-    original: 'list-topics',
-    about: 'list all topics',
-    uses: [],
-    flags: [json, ['--internal', 'also list internal topics']],
-    examples: ['', '--internal --json'],
-    load: async () => (await present()).listTopics
-  },
-  {
-    name: 'describe',
-    original: 'describe-topic',
-    about: 'show partitions, leaders and offsets of a topic',
-    uses: ['topic'],
-    flags: [json],
-    examples: ['--topic demo'],
-    load: async () => (await present()).describeTopic
-  },
-  {
-    name: 'delete',
-    original: 'delete-topic',
-    about: 'delete a topic and everything in it',
-    uses: ['topic'],
-    examples: ['--topic demo'],
-    load: async () => (await present()).deleteTopic
-  },
-  {
-    name: 'alter',
-    about: 'change settings of a topic',
-    flags: [topicFlag],
-    hasSettings: true,
-    examples: [
-      '--topic demo --config retention.ms=86400000 --config ringmq.delay=true',
-      '--topic demo --config retention.ms='
-    ],
-    note: '--config NAME=VALUE changes a topic setting, and NAME= restores its default; repeat it for more. ' +
-      'describe-topic shows those that are set.',
-    load: async () => (await present()).alterTopic
-  },
-  {
-    name: 'add-partitions',
-    about: 'add partitions to a topic',
-    flags: [topicFlag, ['--partitions <n>', 'the new total number of partitions']],
-    examples: ['--topic demo --partitions 6'],
-    note: 'Most keys move to another partition, so the order between older and newer messages of a key is lost. ' +
-      'Partitions cannot be removed.',
-    load: async () => (await changes()).addTopicPartitions
-  },
-  {
-    name: 'delete-records',
-    about: 'delete the oldest messages of a topic',
-    flags: [
-      topicFlag,
-      ['--partition <index>', 'only this partition'],
-      [
-        '--before <offset-or-time>',
-        'delete below an offset, or up to the first message at or after a time such as 2026-12-31T18:00:00Z; ' +
-        'latest: all messages'
-      ],
-      ['--dry-run', 'only show what would be deleted'],
-      json
-    ],
-    examples: ['--topic demo --before 2026-01-01', '--topic demo --partition 0 --before 100 --dry-run'],
-    note: 'Consumers no longer get these messages. Disk space is freed when a whole segment is deleted.',
-    load: async () => (await changes()).deleteTopicRecords
-  }
-]
 
 export function addTopicCommands (program: Command): void {
   const topic = program.command('topic').description('create, show, change and delete topics')
-  for (const command of commands) {
-    if (command.original !== undefined) add(program.command(command.original), command.original, command)
-    add(topic.command(command.name), `topic ${command.name}`, command)
+  const add = (
+    usage: string,
+    about: string,
+    lines: readonly string[],
+    name: keyof Awaited<ReturnType<typeof load>>,
+    addFlags = (command: Command): Command => command
+  ): void => {
+    const run: ClientRun<TopicFlags> = async (session, flags) => await (await load())[name](session, flags)
+    const command = addFlags(addClientCommand(topic, usage, about, lines, run))
+    const other = otherNames[usage]
+    if (other === undefined) return
+    const twin = addClientCommand(program, other, about, lines.map(line => `topic ${line}`), run, { hidden: true })
+    for (const each of [command, addFlags(twin)]) acceptClientFileFlags(each)
   }
+
+  add(
+    'create [topic]',
+    'create a topic',
+    [
+      'create demo --partitions 3 --if-not-exists',
+      'create demo --set retention.ms=1d --set segment.bytes=64MiB',
+      'create prices --set cleanup.policy=compact'
+    ],
+    'createTopic',
+    command =>
+      takesSettings(command, 'a topic setting; repeat it for more')
+        .option('--partitions <n>', 'number of partitions (default: 1)')
+        .option('--replicas <n>', "copies of each partition (default: the broker's default_replication_factor)")
+        .option('--if-not-exists', 'succeed if the topic exists, and leave it unchanged')
+  )
+  add(
+    'list',
+    'list all topics',
+    ['list', 'list --internal --json'],
+    'listTopics',
+    command => command.option('--internal', 'also list internal topics')
+  )
+  add('describe [topic]', 'show partitions, leaders and offsets of a topic', ['describe demo'], 'describeTopic')
+  add('delete [topic]', 'delete a topic and everything in it', ['delete demo'], 'deleteTopic')
+  add(
+    'alter [topic]',
+    'change settings of a topic',
+    [
+      'alter demo --set retention.ms=1d --set ringmq.delay=true',
+      'alter demo --set retention.ms='
+    ],
+    'alterTopic',
+    command => takesSettings(command, 'a new value, or NAME= for the default; repeat it for more')
+  )
+  add(
+    'add-partitions [topic]',
+    'add partitions to a topic',
+    [
+      'add-partitions demo --partitions 6'
+    ],
+    'addTopicPartitions',
+    command =>
+      command.option('--partitions <n>', 'the new total number of partitions').addHelpText(
+        'after',
+        '\nMost keys move to another partition, so the order between older and newer messages of a key is lost. ' +
+          'Partitions cannot be removed.'
+      )
+  )
+  add(
+    'delete-records [topic]',
+    'delete the oldest messages of a topic',
+    [
+      'delete-records demo --before 2026-01-01',
+      'delete-records demo --partition 0 --before 100 --dry-run'
+    ],
+    'deleteTopicRecords',
+    command =>
+      command
+        .option('--partition <index>', 'only this partition')
+        .option(
+          '--before <offset-or-time>',
+          'delete below an offset, or up to the first message at or after a time such as 2026-12-31T18:00:00Z; ' +
+            'latest: all messages'
+        )
+        .option('--dry-run', 'only show what would be deleted')
+        .addHelpText('after', '\nDisk space is freed when a whole segment is deleted.')
+  )
 }
 
-function add (
-  command: Command,
-  words: string,
-  { about, uses, flags = [], hasSettings, examples: lines, note, load }: TopicCommand
-): void {
-  command.description(about)
-  if (uses === undefined) addConnectionFlags(command)
-  else addClientFlags(command, uses)
-  for (const [flag, about] of flags) command.option(flag, about)
-  command
-    .addHelpText(
-      'after',
-      examples(...lines.map(line => `${words} ${line}`.trimEnd())) + (note === undefined ? '' : `\n${note}`)
-    )
-    .action(async (given: TopicFlags) => {
-      const flags = hasSettings === true ? withTopicSettings(given) : given
-      const run = await load()
-      await withSession(words, flags, async session => await run(session, flags))
-    })
+/** As in Kafka's tools, `--config NAME=VALUE` is a setting too, unless a file has that name. */
+function takesSettings (command: Command, about: string): Command {
+  return command.option('--set <name=value>', about, collect).hook('preAction', () => {
+    const { config = [], set = [] } = command.opts<TopicFlags>()
+    const settings = config.filter(word => /^[^/=]+=/.test(word) && !existsSync(word))
+    command.setOptionValue('config', config.filter(word => !settings.includes(word)))
+      .setOptionValue('set', [...settings, ...set])
+  })
 }

@@ -42,7 +42,7 @@ export async function listTransactions (
 
 export async function describeTransactions (session: Session, { id: ids = [], json }: TransactionFlags): Promise<void> {
   if (ids.length === 0 || ids.includes('')) {
-    throw new CliError('no transactional id named; use --id ID, and repeat it for more', exitCode.usage)
+    throw new CliError('no transactional id named; write one or more ids after the command', exitCode.usage)
   }
   const admin = new TransactionAdmin(session.cluster)
   const shown = []
@@ -63,7 +63,7 @@ export async function abortTransaction (session: Session, flags: TransactionFlag
   const { id: ids = [] } = flags
   if (ids.length !== 1 || ids[0] === '') {
     throw new CliError(
-      `${ids.length > 1 ? 'more than one' : 'no'} transactional id named; use --id ID once`,
+      `${ids.length > 1 ? 'more than one' : 'no'} transactional id named; write one id after the command`,
       exitCode.usage
     )
   }

@@ -15,6 +15,7 @@ import { newPassword, type PasswordFlags } from './new-password.ts'
 interface UserFlags extends ClientFlags, PasswordFlags {
   readonly iterations?: string
   readonly disconnect?: boolean
+  readonly ifNotExists?: boolean
 }
 
 export async function addUser (session: Session, flags: UserFlags, words: readonly string[]): Promise<void> {
@@ -26,6 +27,7 @@ export async function addUser (session: Session, flags: UserFlags, words: readon
   const admin = new SecurityAdmin(cluster)
   // Kafka's API would replace the password, and so lock out the programs of the existing user.
   if ((await admin.listUsers()).some(user => user.name === name)) {
+    if (flags.ifNotExists === true) return printResult(flags, `user ${name} exists already`)
     const command = commandLine(`user passwd ${shellWord(name)}`, config)
     throw new CliError(`user ${name} exists already; change its password with: ${command}`, exitCode.rejected)
   }

@@ -25,6 +25,7 @@ export function addUserCommands (program: Command): void {
     ['add shop --password-file shop.password', 'add billing < billing.password'],
     commands => commands.addUser
   ))
+    .option('--if-not-exists', 'succeed if the user exists, and leave its password unchanged')
   takesPassword(add(
     'passwd <name>',
     "change a user's password",

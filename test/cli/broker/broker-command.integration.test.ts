@@ -14,7 +14,7 @@ const address = (banner: string): string => /ready on (\S+)/.exec(banner)![1]!
 t.test('starts, serves, stops at SIGTERM, and finds everything again', async t => {
   const dir = join(t.testdir(), 'data')
   const first = startRingmq(['broker', ...quiet, '--data-dir', dir, '--log-flush', 'os'])
-  const banner = await first.until(/consume --topic demo.*\n/)
+  const banner = await first.until(/consume demo.*\n/)
   t.match(
     banner,
     /^RingMQ \d+\.\d+\.\d+ is ready on 127\.0\.0\.1:\d+\n {2}data +\S+data\n {2}flush +os\n {2}threads +1\n/
@@ -31,7 +31,7 @@ t.test('starts, serves, stops at SIGTERM, and finds everything again', async t =
   t.equal(await first.end('SIGTERM'), 0)
   t.equal(first.stderr(), '')
   const third = startRingmq([...quiet, '-data-dir', dir])
-  const back = await third.until(/consume --topic demo.*\n/)
+  const back = await third.until(/consume demo.*\n/)
   t.equal(
     (await ringmq(['consume', '--topic', 'kept', '--broker', address(back)])).stdout.toString(),
     'safe\nsafe\nsafe\n'
@@ -42,7 +42,7 @@ t.test('starts, serves, stops at SIGTERM, and finds everything again', async t =
 t.test('the end of its terminal stops it in order', async t => {
   const dir = join(t.testdir(), 'data')
   const broker = startRingmq(['broker', ...quiet, '--data-dir', dir])
-  await broker.until(/consume --topic demo.*\n/)
+  await broker.until(/consume demo.*\n/)
   t.ok(existsSync(join(dir, 'meta', 'running')))
   broker.child.stdout!.destroy()
   t.equal(await broker.end('SIGHUP'), 0)
@@ -76,7 +76,7 @@ t.test('a signal ends a start, also that of the first process in a container', a
 t.test('a damaged metadata log stops the start, and says so', async t => {
   const dir = join(t.testdir(), 'data')
   const first = startRingmq(['broker', ...quiet, '--data-dir', dir])
-  const banner = await first.until(/consume --topic demo.*\n/)
+  const banner = await first.until(/consume demo.*\n/)
   t.match(await ringmq(['create-topic', '--topic', 'kept', '--broker', address(banner)]), { code: 0 })
   t.equal(await first.end('SIGTERM'), 0)
   const log = join(dir, 'topics', `${'0'.repeat(31)}1-0`)
@@ -134,6 +134,6 @@ t.test('help, version, and mistakes in usage', async t => {
 
 t.test('the banner names deduplication', async t => {
   const broker = startRingmq(['broker', ...quiet, '--data-dir', 'memory', '--deduplication-enabled'])
-  t.match(await broker.until(/consume --topic demo.*\n/), /\n {2}dedup +new topics store equal messages only once/)
+  t.match(await broker.until(/consume demo.*\n/), /\n {2}dedup +new topics store equal messages only once/)
   t.equal(await broker.end('SIGTERM'), 0)
 })

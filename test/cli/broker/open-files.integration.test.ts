@@ -20,7 +20,7 @@ t.test(
   async t => {
     const args = ['broker', '--bind-port', '0', '--threads', '1', '--data-dir', join(t.testdir(), 'data')]
     const broker = startRingmq(args, { descriptors: 200 })
-    const address = /ready on (\S+)/.exec(await broker.until(/consume --topic demo.*\n/))![1]!
+    const address = /ready on (\S+)/.exec(await broker.until(/consume demo.*\n/))![1]!
     const port = Number(address.split(':')[1])
     const health = async (): Promise<unknown> => await (await fetch(`http://${address}/health`)).json()
     const early = await RawClient.connect(address)

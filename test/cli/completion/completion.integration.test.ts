@@ -54,7 +54,7 @@ const lines: ReadonlyArray<[line: string, words: readonly string[]]> = [
   ['ringmq produce --comp', ['--compression']],
   ['ringmq completion ', ['bash', 'fish', 'zsh']],
   ['ringmq consume --topic ord', ['order.lines', 'orders']],
-  ['ringmq topic describe --topic ma', ['mails']],
+  ['ringmq topic describe ma', ['mails']],
   ['ringmq whoami --profile st', ['staging']],
   ['ringmq consume --profile staging --topic ', ['staged']]
 ]
@@ -105,7 +105,7 @@ tell () { print -r -- "$BUFFER" >> '${typed}'; BUFFER= }; zle -N tell; bindkey '
     ['ringmq topic add', 'ringmq topic add-partitions '],
     ['ringmq produce --comp', 'ringmq produce --compression '],
     ['ringmq completion fi', 'ringmq completion fish '],
-    ['ringmq consume --topic ma', 'ringmq consume --topic mails '],
+    ['ringmq consume ma', 'ringmq consume mails '],
     ['ringmq whoami --profile st', 'ringmq whoami --profile staging '],
     ['ringmq consume --profile staging --topic s', 'ringmq consume --profile staging --topic staged ']
   ]

@@ -97,7 +97,7 @@ t.test('a list ends at its count, and says so', async t => {
   const ids = [await dueAt('3'), await dueAt('1'), await dueAt('2')]
   const list = await run('list', '--topic', 'orders', '--count', '2', '--json')
   t.same(JSON.parse(list.stdout).map(({ id }: { id: string }) => id), [ids[1], ids[2]])
-  t.match(list.stderr, /^there are more; .*delay stats --topic orders/)
+  t.match(list.stderr, /^there are more; .*delay stats orders/)
   const day = new Date(broker.clock.now + 2.5 * 86_400_000).toISOString()
   t.same(
     JSON.parse((await run('list', '--topic', 'orders', '--from', day, '--json')).stdout).map(({ id }: { id: string }) =>
@@ -130,20 +130,20 @@ t.test('why a message is not there', async t => {
 
 t.test('wrong words are explained', async t => {
   const cases: ReadonlyArray<[args: string[], stderr: RegExp, code?: number]> = [
-    [['send', '--topic', 'orders', '--after', '5s'], /no text given; use --message/],
+    [['send', '--topic', 'orders', '--after', '5s'], /no text given/],
     [['send', '--message', 'x', '--after', '5s'], /no topic named/],
-    [['send', '--topic', 'orders', '--message', 'x'], /one of: --after DURATION, --at TIME, --level LEVEL/],
+    [['send', '--topic', 'orders', '--message', 'x'], /either --delay DURATION or --at TIME/],
     [
       ['send', '--topic', 'orders', '--message', 'x', '--after', '5s', '--own-id', ''],
-      /--own-id: "" is not allowed; allowed: a text of 1 to 255 bytes/
+      /--idempotency-key: "" is not allowed; allowed: a text of 1 to 255 bytes/
     ],
     [
       ['send', '--topic', 'orders', '--message', 'x', '--after', '5'],
-      /--after: "5" is not allowed; allowed: a duration/
+      /--delay: "5" is not allowed; allowed: a duration/
     ],
     [['send', '--topic', 'orders', '--message', 'x', '--after', '41d'], /exceeds .*ringmq\.delay\.max.*40 days/, 7],
     [['send', '--topic', 'orders', '--message', 'x', '--after', '99999999d'], /above the limit ringmq\.delay\.max/, 7],
-    [['send', '--topic', 'orders', '--message', 'x', '--after', '9999999999d'], /--after: .*ringmq\.delay\.max/],
+    [['send', '--topic', 'orders', '--message', 'x', '--after', '9999999999d'], /--delay: .*ringmq\.delay\.max/],
     [['send', '--topic', 'orders', '--message', 'x', '--at', 'noon'], /--at: "noon" /],
     [
       ['send', '--topic', 'orders', '--message', 'x', '--level', '19'],
@@ -154,9 +154,9 @@ t.test('wrong words are explained', async t => {
       /--header: "a" is not allowed; allowed: NAME=VALUE/
     ],
     [['query'], /no message named/],
-    [['query', 'order-17'], /"order-17" is not a delayed message id.*--topic NAME --own-id order-17/],
+    [['query', 'order-17'], /"order-17" is not a delayed message id.*--topic NAME --idempotency-key order-17/],
     [['cancel', '--own-id', 'x'], /no topic named/],
-    [['reschedule', '00000000-0-0'], /either --after DURATION or --at TIME/],
+    [['reschedule', '00000000-0-0'], /either --delay DURATION or --at TIME/],
     [['list', '--topic', 'nowhere'], /there is no topic nowhere/, 4]
   ]
   for (const [args, stderr, code = 2] of cases) {
@@ -183,7 +183,7 @@ t.test('held messages are listed, explained, released and replaced, or expire', 
   t.match(await run('query', held), { stdout: /was delivered/ })
   t.match(await run('release', forgotten), { code: exitCode.rejected, stderr: /cannot be released: .* expired/ })
   const sending = ['send', '--topic', 'orders', '--message', 'x']
-  t.match(await run(...sending, '--hold', '1h'), { code: exitCode.usage, stderr: /hold needs an --own-id/ })
+  t.match(await run(...sending, '--hold', '1h'), { code: exitCode.usage, stderr: /hold needs an --idempotency-key/ })
   t.match(await run(...sending, '--after', '1s', '--priority', '1.5'), { code: exitCode.usage, stderr: /--priority/ })
 })
 

@@ -21,7 +21,7 @@ const broker = startRingmq([
   'memory'
 ])
 t.teardown(async () => await broker.end('SIGTERM'))
-const address = /ready on (\S+)/.exec(await broker.until(/consume --topic demo.*\n/))![1]!
+const address = /ready on (\S+)/.exec(await broker.until(/consume demo.*\n/))![1]!
 const at = ['--broker', address]
 const run = async (...args: string[]): Promise<Output> => await runHere(t, [...args, ...at])
 
@@ -265,6 +265,6 @@ t.test('as a program of its own', async t => {
   t.match((await ringmq(['group', 'list', '--json', ...at])).stdout.toString(), /"group": "shipping"/)
   t.match(
     (await ringmq(['group', 'reset-offsets', '--help'])).stdout.toString(),
-    /Examples:\n.* group reset-offsets --group billing --topic orders --to-earliest\n/
+    /Examples:\n.* group reset-offsets billing --topic orders --to-earliest\n/
   )
 })

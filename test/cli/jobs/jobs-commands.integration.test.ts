@@ -212,7 +212,7 @@ t.test('wrong words are explained', async t => {
     [['put', 'x', 'text', '--delay', '3651d'], /--delay: "3651d" is not allowed; allowed: a duration from 0 to 3650d/],
     [
       ['put', 'x', 'text', '--own-id', 'ä'.repeat(128)],
-      /--own-id: ".*" is not allowed; allowed: a text of 1 to 255 bytes/
+      /--idempotency-key: ".*" is not allowed; allowed: a text of 1 to 255 bytes/
     ],
     [['put', '', 'text'], /"" is not a valid tube name; allowed: 1 to 200 bytes/],
     [['reserve', 'x', 'ä'.repeat(101)], /is not a valid tube name/],

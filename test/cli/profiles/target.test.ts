@@ -113,6 +113,7 @@ t.test('profiles are added and removed, and the rest of the file stays', async t
   t.match(await runHere(t, ['profile', 'add', 'ops', '--from', 'prod', '--username', 'ops']), { code: 0 })
   t.match(findProfile('ops'), { brokers: ['prod.test:9093'], tls: {}, sasl: { username: 'ops', secret: undefined } })
   t.match(await runHere(t, ['profile', 'add', 'ops', '--broker', 'a']), { code: 1, stderr: /exists already/ })
+  t.match(await runHere(t, ['profile', 'add', 'ops', '--broker', 'a', '--if-not-exists']), { code: 0 })
   t.match(await runHere(t, ['profile', 'remove', 'broken']), { code: 0 })
   t.match(JSON.parse((await runHere(t, ['profile', 'list', '--json'])).stdout), [
     { name: 'prod', tls: true },

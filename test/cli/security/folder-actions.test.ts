@@ -29,6 +29,7 @@ t.test('init keeps secrets private, and away from the brokers', async t => {
 t.test('init writes nothing if one of its files exists', async t => {
   const dir = t.testdir({ broker: { 'admin.scram': 'mine' } })
   t.match(await runHere(t, ['security', 'init', dir, 'a']), { code: 1, stderr: /admin.scram exists already/ })
+  t.match(await runHere(t, ['security', 'init', dir, 'a', '--if-not-exists']), { code: 1 }, 'the folder is incomplete')
   t.strictSame(readdirSync(dir, { recursive: true }), ['broker', join('broker', 'admin.scram')])
   t.equal(read(join(dir, 'broker', 'admin.scram')), 'mine')
 })
@@ -65,6 +66,9 @@ t.test('client certificates are never overwritten, and revocations add up', asyn
   const list = Buffer.from(read(paths.crl).replaceAll(/-.*-/g, ''), 'base64').toString('hex').toUpperCase()
   for (const cert of certs) t.match(list, readCertificate(cert).serialNumber)
   t.match(await runHere(t, ['security', 'issue', dir, 'a']), { code: 1, stderr: /exists already.*--out/ })
+  for (const verb of ['init', 'issue']) {
+    t.match(await runHere(t, ['security', verb, dir, 'a', '--if-not-exists']), { code: 0, stdout: /exists already/ })
+  }
   t.match(await runHere(t, ['security', 'issue', dir, '../a']), { code: 2 })
   const foreign = join(dir, 'foreign.pem')
   writeFileSync(foreign, (await (await securityFolder(t)).clientCertificate('a')).cert)

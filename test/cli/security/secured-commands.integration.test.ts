@@ -74,6 +74,7 @@ t.test('a failure says what is missing', async t => {
 t.test('a user is added once, changes its password and is deleted', async t => {
   await addUser('temp')
   t.match(await run('user add temp --password-env HOME'), { code: 7, stderr: /exists already/ })
+  t.match(await succeed('user add temp --password-env HOME --if-not-exists'), /exists already/)
   t.match(await json('whoami --profile temp'), { principal: 'User:temp', isSuperUser: false })
   const file = join(dir, 'temp.password')
   writeFileSync(file, '\ufeffanother\r\n')

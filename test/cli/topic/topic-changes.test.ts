@@ -170,7 +170,7 @@ t.test('a change of policy says when retention begins to delete keys', async t =
 })
 
 t.test('a compacted topic: the help has an example, describe explains its count, and a dry run fails', async t => {
-  t.match(await run('topic', 'create', '--help'), { stdout: /--config cleanup.policy=compact/ })
+  t.match(await run('topic', 'create', '--help'), { stdout: /--set cleanup.policy=compact/ })
   await createTopic(client, 'keys', 1, { 'cleanup.policy': 'compact' })
   await run('produce', '--topic', 'keys', '--key', 'k', '--message', 'v')
   t.match(await run('topic', 'describe', '--topic', 'keys'), { code: 0, stderr: /compaction has removed/ })

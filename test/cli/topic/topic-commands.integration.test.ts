@@ -166,8 +166,8 @@ t.test('settings of a topic, with a broker', async t => {
       /ringmq\.delay is yes, allowed: true, false \(INVALID_CONFIG\)\n$/
     ],
     [['topic', 'alter', '--topic', 'none', '--config', 'retention.ms=5000'], 4, /^ringmq: there is no topic none; /],
-    [['topic', 'alter', '--topic', 'orders'], 2, /^ringmq: no setting named; use --config NAME=VALUE/],
-    [['topic', 'alter', '--config', 'retention.ms=5000'], 2, /^ringmq: no topic named; use --topic NAME/],
+    [['topic', 'alter', '--topic', 'orders'], 2, /^ringmq: no setting named; use --set NAME=VALUE/],
+    [['topic', 'alter', '--config', 'retention.ms=5000'], 2, /^ringmq: no topic named; use --help/],
     [['list-topics', '--config', 'retention.ms=5000'], 1, /^ringmq: cannot read the configuration retention\.ms=5000/]
   ]
   for (const [args, code, stderr] of rejected) t.match(await run(...args), { code, stdout: '', stderr }, args.join(' '))

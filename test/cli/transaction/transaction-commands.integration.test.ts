@@ -145,8 +145,7 @@ t.test('consume --committed says when it has ended at an open transaction', asyn
   t.match(await run(t, 'consume', '--topic', 'letters', '--committed'), {
     code: 0,
     stdout: /^$/,
-    stderr:
-      /^note: an open transaction holds up further messages in 1 partition; see .*transactions list --topic letters/
+    stderr: /^note: an open transaction holds up further messages in 1 partition; see .*transactions list letters/
   })
   end()
   await ended

@@ -10,7 +10,7 @@ import { batchOf } from '../produce-load.ts'
 import type { RoundOptions } from '../round.ts'
 
 export interface ScalingFlags extends BenchFlags {
-  readonly clientThreads?: string
+  readonly threads?: string
   readonly threadAddresses?: boolean
   readonly flush?: string
   readonly dir?: string
@@ -117,7 +117,7 @@ function stepOf (brokerThreads: number, flags: ScalingFlags, cores: number): Ste
     partitions: String(partitionsPerThread * brokerThreads),
     connections: String(connectionsPerThread * brokerThreads),
     ...flags,
-    threads: '1'
+    clientThreads: '1'
   }, timeoutMs)
   const connections = Math.max(options.load.connections, options.partitions)
   // The client takes the cores that the broker leaves. If those are too few, the two have to compete.

@@ -1,0 +1,24 @@
+/** Lists the metrics by reading the page of a broker with every role, so that the reference cannot miss one. */
+import { createMetrics } from '../../src/base/metrics/metrics.ts'
+import { gaugesOf } from '../../src/monitor/gauges.ts'
+import { metricsPage } from '../../src/net/http/metrics-page.ts'
+import { markdownTable } from '../marked-tables.ts'
+
+const { text } = await metricsPage(createMetrics(1), () => undefined, {
+  version: '',
+  isController: true,
+  knowsController: true,
+  partitions: { offline: 0, leaderless: 0, underReplicated: 0 },
+  topics: new Map(),
+  slots: new Map(),
+  groups: { groups: [], omitted: 0 },
+  tubes: { tubes: [], omitted: 0 },
+  deadLetterTopics: [],
+  sampled: gaugesOf({ sample: undefined, firing: [], webhooks: [] }, true)
+})
+
+export function metricTable (): string {
+  const heads = text.matchAll(/^# HELP (\S+) (.*)\n# TYPE \S+ (\w+)/gm)
+  const rows = Array.from(heads, ([, name, help, type]) => [`\`${name}\``, type!, help!])
+  return markdownTable(['metric', 'type', 'meaning'], rows.sort())
+}

@@ -1,0 +1,58 @@
+/**
+ * `consume --group` continues at a consumer group's committed offsets, and commits what it has printed. It joins the
+ * group only with --follow, because a member cannot tell when it has read everything.
+ */
+import { GroupAdmin } from '../../client/admin/group-admin.ts'
+import type { ReadPosition } from '../../client/reader/topic-reader.ts'
+import { RingMQ } from '../../client/ringmq.ts'
+import { requireTopic, type Session } from '../client-session.ts'
+import { CliError, exitCode } from '../failure.ts'
+import { isStdoutClosed } from '../terminal/stdout.ts'
+import { onStopSignal } from '../terminal/stop-signal.ts'
+import { type ConsumeFlags, parseIsolation } from './consume-range.ts'
+import type { MessagePrinter } from './message-printer.ts'
+
+export function checkGroupFlags (flags: ConsumeFlags): void {
+  const other = (['from', 'offset', 'key', 'partition', 'until'] as const).find(name => flags[name] !== undefined)
+  if (other !== undefined) throw new CliError(`--group and --${other} exclude each other`, exitCode.usage)
+}
+
+/** Moves the positions to the group's offsets, and returns them with a function that commits. */
+export async function resumeGroup ({ config, cluster }: Session, group: string, positions: readonly ReadPosition[]) {
+  const { topic } = config
+  const admin = new GroupAdmin(cluster)
+  if (((await admin.find(group))?.state ?? 'Empty') !== 'Empty') {
+    throw new CliError(`group ${group} has members; add --follow to join them`, exitCode.rejected)
+  }
+  const committed = (await admin.offsets(group)).filter(one => one.topic === topic)
+  const offsets = new Map(committed.map(({ partition, offset }) => [partition, offset]))
+  return {
+    positions: positions.map(one => ({ ...one, offset: Math.max(one.offset, offsets.get(one.partition) ?? 0) })),
+    commit: async (partition: number, offset: number) => await admin.commit(group, [{ topic, partition, offset }])
+  }
+}
+
+export async function followAsMember (session: Session, flags: ConsumeFlags, printer: MessagePrinter): Promise<void> {
+  const stop = new AbortController()
+  const consumer = RingMQ.on(session.cluster).consumer({
+    group: flags.group!,
+    topics: [requireTopic(session.config)],
+    isolation: parseIsolation(flags),
+    commit: 'manual'
+  })
+  const allowSignals = onStopSignal(() => stop.abort())
+  await consumer.run(async (messages, { commit }) => {
+    const printed = messages.slice(0, printer.remaining)
+    for (const message of printed) {
+      const headers = Object.entries(message.headers).flatMap(([key, last]) =>
+        (message.repeatedHeaders?.[key] ?? [last]).map(value => ({ key, value }))
+      )
+      printer.print(message.partition, { ...message, headers })
+    }
+    await printer.flush()
+    if (!isStdoutClosed()) {
+      for (const last of new Map(printed.map(message => [message.partition, message])).values()) await commit(last)
+    }
+    if (printer.remaining === 0) stop.abort()
+  }, { signal: stop.signal }).finally(allowSignals)
+}

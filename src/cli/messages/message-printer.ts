@@ -1,0 +1,38 @@
+/** Prints the messages of `consume` as plain lines or JSON lines, and counts them. */
+import type { ReceivedMessage } from '../../client/reader/topic-reader.ts'
+import type { ClientConfig } from '../../config/client-config.ts'
+import { messageAsJson } from '../terminal/output.ts'
+import { GatheredOutput, isStdoutClosed } from '../terminal/stdout.ts'
+import type { ConsumeFlags } from './consume-range.ts'
+
+const newline = Buffer.from('\n')
+const tab = Buffer.from('\t')
+const nothing = Buffer.alloc(0)
+
+export class MessagePrinter extends GatheredOutput {
+  readonly #config: ClientConfig
+  readonly #flags: ConsumeFlags
+  count = 0
+
+  constructor (config: ClientConfig, flags: ConsumeFlags) {
+    super()
+    this.#config = config
+    this.#flags = flags
+  }
+
+  /** The number of messages that are still wanted. */
+  get remaining (): number {
+    return isStdoutClosed() ? 0 : this.#config.count < 0 ? Infinity : this.#config.count - this.count
+  }
+
+  /** With keys, a tombstone has no tab, which distinguishes it from an empty value. */
+  print (partition: number, message: ReceivedMessage): void {
+    const { key, value } = message
+    this.count++
+    if (this.#flags.json === true) {
+      const json = JSON.stringify({ topic: this.#config.topic, partition, ...messageAsJson(message) })
+      this.write([Buffer.from(json), newline])
+    } else if (this.#flags.withKeys !== true) this.write([value ?? nothing, newline])
+    else this.write(value === null ? [key ?? nothing, newline] : [key ?? nothing, tab, value, newline])
+  }
+}
