@@ -13,10 +13,8 @@ console.log(`stored in ${topic}, partition ${partition}, offset ${offset}`)
 await producer.send({ topic: 'greetings', key: 'anna', value: 'how are you?' })
 
 const done = new AbortController()
-await client.consumer({ group: 'readers', topics: ['greetings'] }).run(messages => {
-  for (const { value } of messages) {
-    console.log(String(value))
-    if (String(value) === 'how are you?') done.abort()
-  }
+await client.consumer({ group: 'readers', topics: ['greetings'] }).forEach(({ value }) => {
+  console.log(String(value))
+  if (String(value) === 'how are you?') done.abort()
 }, { signal: done.signal })
 await client.close()

@@ -3,22 +3,20 @@
 import { RingMQ } from 'ringmq'
 
 const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'] })
-const delayed = client.delayedProducer()
+const producer = client.producer()
 const topic = 'payment-events'
 
 // A shop would wait '30m'.
 for (const order of ['order-1', 'order-2']) {
-  await delayed.produceDelayedAfter({ topic, key: order, value: 'expired' }, '3s', { ownId: order })
+  await producer.send({ topic, key: order, value: 'expired', delay: '3s', idempotencyKey: order })
 }
 
 // One message reports the payment and cancels the expiry, so consumers never get "expired" after "paid".
-await delayed.produceDelayedAfter({ topic, key: 'order-1', value: 'paid' }, 0, { cancel: 'order-1' })
+await producer.send({ topic, key: 'order-1', value: 'paid', delay: 0, cancel: 'order-1' })
 
 const done = new AbortController()
-await client.consumer({ group: 'payments', topics: [topic] }).run(messages => {
-  for (const { key, value } of messages) {
-    console.log(`${key}: ${value}`)
-    if (String(key) === 'order-2') done.abort()
-  }
+await client.consumer({ group: 'payments', topics: [topic] }).forEach(({ key, value }) => {
+  console.log(`${key}: ${value}`)
+  if (String(key) === 'order-2') done.abort()
 }, { signal: done.signal })
 await client.close()

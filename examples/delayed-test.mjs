@@ -7,7 +7,7 @@ const broker = await startBroker({ dataDir: 'memory', port: 0, clock: 'manual' }
 const client = new RingMQ({ brokers: [broker.address] })
 const delayed = client.delayedProducer()
 
-const { id } = await delayed.produceDelayedAfter({ topic: 'invoices', value: 'last reminder' }, '40d')
+const { id } = await client.producer().send({ topic: 'invoices', value: 'last reminder', delay: '40d' })
 await broker.clock.advance('39d')
 assert.equal((await delayed.query(id)).state, 'waiting')
 await broker.clock.advance('1d')

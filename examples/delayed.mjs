@@ -2,11 +2,16 @@
 import { RingMQ } from 'ringmq'
 
 const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'] })
+const producer = client.producer()
 const delayed = client.delayedProducer()
 
-const reminder = await delayed.produceDelayed({ topic: 'reminders', key: 'anna', value: 'call the dentist' }, '30m')
-const birthday = await delayed.produceDelayedAfter({ topic: 'reminders', key: 'anna', value: 'buy flowers' }, '20d', {
-  ownId: 'flowers'
+const reminder = await producer.send({ topic: 'reminders', key: 'anna', value: 'call the dentist', delay: '30m' })
+const birthday = await producer.send({
+  topic: 'reminders',
+  key: 'anna',
+  value: 'buy flowers',
+  delay: '20d',
+  idempotencyKey: 'flowers'
 })
 
 for await (const { id, state, due } of delayed.list({ topic: 'reminders' })) {
@@ -16,7 +21,7 @@ for await (const { id, state, due } of delayed.list({ topic: 'reminders' })) {
 const moved = await delayed.reschedule(reminder.id, Date.now() + 3_600_000)
 console.log('moved to', moved.due.toISOString())
 
-const { state } = await delayed.cancel({ topic: 'reminders', ownId: 'flowers' })
+const { state } = await delayed.cancel({ topic: 'reminders', idempotencyKey: 'flowers' })
 console.log(birthday.id, state)
 
 await delayed.cancel(reminder.id)

@@ -18,13 +18,13 @@ function storeOrder (item) {
 
 const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'] })
 const topic = 'outbox-orders'
-// The broker stores a message once, however often it comes with the same id.
+// The broker stores a message once, however often it comes with the same idempotency key.
 await client.admin().ensureTopic({ name: topic, config: { 'ringmq.dedup': 'id' } })
 
 /** Rows are deleted when their messages are stored. If the program fails in between, they are sent again. */
 async function relay ({ fails = false } = {}) {
   const rows = database.prepare('SELECT id, value FROM outbox ORDER BY rowid').all()
-  await client.producer().sendBatch(rows.map(({ id, value }) => ({ topic, value, headers: { 'ringmq-id': id } })))
+  await client.producer().sendBatch(rows.map(({ id, value }) => ({ topic, value, idempotencyKey: id })))
   if (!fails) { for (const { id } of rows) database.prepare('DELETE FROM outbox WHERE id = ?').run(id) }
 }
 

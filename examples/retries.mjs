@@ -12,11 +12,12 @@ await shop.transaction(tx => {
 const consumer = client.retryingConsumer({
   group: 'mails',
   topics: ['mail-orders'],
-  retry: { maxRetries: 2, initialDelay: '100ms', backoffFactor: 2 }
+  retries: 2,
+  retry: { initialDelay: '100ms', backoffFactor: 2 }
 })
 const done = new AbortController()
 let isKnown = false
-const running = consumer.run(({ key, value, attempt }) => {
+const running = consumer.forEach(({ key, value, attempt }) => {
   if (String(key) === 'nobody' && !isKnown) {
     console.log(`attempt ${attempt} for ${key} failed`)
     throw new Error('unknown address')

@@ -23,7 +23,7 @@ const listener = {
 }
 
 const client = new RingMQ({ brokers: [process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'] })
-const producer = client.transactionProducer({ group: 'shop', topics: ['shop-orders'], listener })
+const producer = client.halfMessageProducer({ group: 'shop', topics: ['shop-orders'], listener })
 
 const send = async item => {
   const { state, messageId } = await producer.sendTransactional(

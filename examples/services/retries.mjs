@@ -8,7 +8,7 @@ const client = new RingMQ({ brokers: process.env.RINGMQ_BROKER ?? '127.0.0.1:909
 for (const signal of ['SIGTERM', 'SIGINT']) process.once(signal, () => client.close())
 console.log('ready')
 
-await client.retryingConsumer({ group: 'mailing', topics: ['orders'] }).run(
+await client.retryingConsumer({ group: 'mailing', topics: ['orders'] }).forEach(
   async ({ key, value, attempt }, { abandoned }) => {
     const { id, workMs, failures = 0 } = JSON.parse(value)
     await sleep(workMs, undefined, { signal: abandoned }) // your work

@@ -1,8 +1,8 @@
 /** Generates the SDK reference in docs/reference/sdk from the public types and their comments, one page per topic. */
 import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import { type PublicType, PublicTypes } from './public-types.ts'
-import { type Link, typeSection } from './type-markdown.ts'
+import { type Doc, preferred, type PublicType, PublicTypes } from './public-types.ts'
+import { type Link, typeSections } from './type-markdown.ts'
 
 export const folder = 'docs/reference/sdk'
 /** The package's entry points and their source files. */
@@ -23,7 +23,7 @@ const topics: Readonly<Record<string, Topic>> = {
   client: {
     title: 'Client',
     about: 'The client, its options and its errors. See the [SDK guide](../../guides/sdk.md).',
-    types: ['RingMQ', 'RingMQOptions', 'SecurityOptions', 'RingMQError', 'CallOptions', 'Duration', 'Moment']
+    types: ['RingMQ', 'RingMQOptions', 'SecurityOptions', 'RingMQError', 'CallOptions', 'Duration', 'PointInTime']
   },
   producers: {
     title: 'Producers',
@@ -46,7 +46,7 @@ const topics: Readonly<Record<string, Topic>> = {
   consumers: {
     title: 'Consumers',
     about: 'Consumers read messages as members of a group, and readers read without one. ' +
-      'See the guides to [consumers](../../guides/sdk.md#consumers) and [retries](../../guides/retries.md).',
+      'See the guides to [consumers](../../guides/consuming.md) and [retries](../../guides/retries.md).',
     types: [
       'Consumer',
       'ConsumerOptions',
@@ -139,18 +139,17 @@ export function referencePages (): Map<string, string> {
       )
     }
     const bare = [...placed.values()].flatMap(({ type: { name, doc, calls } }) => [
-      ...doc.text === '' ? [name] : [],
-      ...calls.filter(call => call.doc.text === '' && call.title.startsWith(`${name}.`)).map(({ title }) => title)
+      ...isBare(doc) ? [name] : [],
+      ...calls.filter(call => isBare(call.doc) && call.title.startsWith(`${name}.`)).map(({ title }) => title)
     ])
     if (bare.length > 0) throw new Error(`${bare.join(', ')}: missing a doc comment`)
     const pages = Object.entries(topics).map(([page, { title, about }]): [string, string] => {
       const link: Link = name =>
         placed.has(name)
-          ? `${placed.get(name)!.page === page ? '' : `${placed.get(name)!.page}.md`}#${name.toLowerCase()}`
+          ? `${placed.get(name)!.page === page ? '' : `${placed.get(name)!.page}.md`}#${anchor(placed.get(name)!.type)}`
           : undefined
-      const sections = [...placed.values()].filter(each => each.page === page).map(({ type }) =>
-        typeSection(type, link)
-      )
+      const onPage = [...placed.values()].filter(each => each.page === page).map(({ type }) => type)
+      const sections = typeSections(onPage, link)
       return [`${folder}/${page}.md`, [`# ${title}`, note, about, ...sections].join('\n\n') + '\n']
     })
     return new Map([[`${folder}/README.md`, contents(placed, types.exports)], ...pages])
@@ -158,6 +157,9 @@ export function referencePages (): Map<string, string> {
     types.close()
   }
 }
+
+const isBare = (doc: Doc): boolean => doc.text === '' && preferred(doc) === undefined
+const anchor = ({ name, doc }: PublicType): string => preferred(doc) === undefined ? name.toLowerCase() : 'other-names'
 
 type Placed = ReadonlyMap<string, { readonly page: string, readonly type: PublicType }>
 
@@ -170,6 +172,11 @@ function place (types: PublicTypes): Placed {
     for (const mentioned of type.mentions) if (!placed.has(mentioned) && !own.has(mentioned)) add(mentioned, page)
   }
   for (const [page, topic] of Object.entries(topics)) for (const name of topic.types) add(name, page)
+  // No signature mentions the other name of a type, so it goes to the page of the recommended one.
+  for (const name of types.exports.keys().filter(name => !placed.has(name))) {
+    const page = placed.get(preferred(types.describe(name).doc) ?? '')?.page
+    if (page !== undefined) add(name, page)
+  }
   return placed
 }
 
@@ -189,7 +196,7 @@ function contents (placed: Placed, exports: ReadonlyMap<string, readonly string[
       '| name | import from | page |',
       '|---|---|---|',
       ...names.map(name =>
-        `| [\`${name}\`](${placed.get(name)!.page}.md#${name.toLowerCase()}) | ${
+        `| [\`${name}\`](${placed.get(name)!.page}.md#${anchor(placed.get(name)!.type)}) | ${
           (exports.get(name) ?? []).map(module => `\`${module}\``).join(', ')
         } | ${topics[placed.get(name)!.page]!.title} |`
       )

@@ -28,9 +28,12 @@ import {
 /** A doc comment, split into its text and its tags. */
 export interface Doc {
   readonly text: string
-  /** The tags in source order: param, returns, throws or example. */
+  /** The tags in source order: param, returns, throws, example or prefer. */
   readonly tags: ReadonlyArray<readonly [name: string, text: string]>
 }
+
+/** Returns the recommended name, if the tag `@prefer` marks this one as another name for it. */
+export const preferred = ({ tags }: Doc): string | undefined => tags.find(([tag]) => tag === 'prefer')?.[1].trim()
 
 export interface Property {
   readonly name: string

@@ -1,13 +1,38 @@
-/** Renders a public type as a Markdown section. */
-import { type Call, type Doc, type Property, type PublicType, typeNames } from './public-types.ts'
+/** Renders public types as Markdown sections. */
+import { type Call, type Doc, preferred, type Property, type PublicType, typeNames } from './public-types.ts'
 
 /** Returns the link to a type's section relative to the current page, or undefined for an external type. */
 export type Link = (name: string) => string | undefined
 
-export function typeSection (
-  { name, doc, declaration, properties, calls, isDisposable, interfaces }: PublicType,
-  link: Link
-): string {
+const isRecommended = ({ doc }: { doc: Doc }): boolean => preferred(doc) === undefined
+
+/** Renders the types of a page, and after them the types and members that have a recommended alternative. */
+export function typeSections (types: readonly PublicType[], link: Link): string[] {
+  const rows = types.flatMap(type => otherNames(type, link))
+  const others = [
+    '## Other names',
+    'These names keep working. In new code, use the recommended ones.',
+    ['| name | recommended | note |', '|---|---|---|', ...rows].join('\n')
+  ]
+  return [...types.filter(isRecommended).map(type => typeSection(type, link)), ...rows.length === 0 ? [] : others]
+}
+
+function otherNames (type: PublicType, link: Link): string[] {
+  const members = [
+    ...type.properties.map(({ name, doc }) => ({ name: `${type.name}.${name}`, doc })),
+    ...type.calls.map(({ signature, doc }) => ({ name: `${type.name}.${signature}`, doc }))
+  ]
+  return (isRecommended(type) ? members.filter(member => !isRecommended(member)) : [type]).map(({ name, doc }) => {
+    const better = preferred(doc)!
+    const target = link(better.split('.')[0]!) ?? link(type.name)
+    return `| \`${cell(name)}\` | [\`${better}\`](${target}) | ${cell(prose(doc.text))} |`
+  })
+}
+
+function typeSection (type: PublicType, link: Link): string {
+  const { name, doc, declaration, isDisposable, interfaces } = type
+  const properties = type.properties.filter(isRecommended)
+  const calls = type.calls.filter(isRecommended)
   return [
     `## ${name}`,
     prose(doc.text),
@@ -27,15 +52,13 @@ function callSection ({ title, signature, doc }: Call, link: Link, type: string)
 
 function table (properties: readonly Property[], link: Link): string {
   const rows = properties.map(({ name, isOptional, type, doc }) =>
-    `| \`${name}${isOptional ? '?' : ''}\` | ${typeCell(type, link)} | ${
-      prose(doc.text).replace(/\s+/g, ' ').replaceAll('|', '\\|')
-    } |`
+    `| \`${name}${isOptional ? '?' : ''}\` | ${typeCell(type, link)} | ${cell(prose(doc.text))} |`
   )
   return ['| name | type | meaning |', '|---|---|---|', ...rows].join('\n')
 }
 
 function typeCell (type: string, link: Link): string {
-  const text = `\`${type.replace(/\s+/g, ' ').replaceAll('|', '\\|')}\``
+  const text = `\`${cell(type)}\``
   const [, name] = /^(?:readonly )?([A-Z]\w+)(?:\[\])?(?: \| null)?$/.exec(type) ?? []
   const target = name === undefined ? undefined : link(name)
   return target === undefined ? text : `[${text}](${target})`
@@ -60,6 +83,7 @@ function typeLinks (text: string, link: Link, except: string): string[] {
   return names.length === 0 ? [] : [`Types: ${names.map(name => `[${name}](${link(name)})`).join(', ')}`]
 }
 
+const cell = (text: string): string => text.replace(/\s+/g, ' ').replaceAll('|', '\\|')
 const code = (text: string): string => `\`\`\`ts\n${text}\n\`\`\``
 
 /** Formats error codes as code, and turns paths of documentation pages into links. */

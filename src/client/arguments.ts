@@ -22,7 +22,7 @@ export interface ProduceMessage<Key = Bytes, Value = Bytes, Header extends Heade
   /** The partition to send to; by default the producer chooses one. */
   readonly partition?: number | undefined
   /** The message's timestamp; the current time by default. */
-  readonly timestamp?: Moment | undefined
+  readonly timestamp?: PointInTime | undefined
 }
 
 /** A serialized message, whose header values may be lists. */
@@ -45,7 +45,9 @@ export type DurationUnit =
 export type Size = number | `${number}${string}B`
 
 /** A date, or milliseconds since 1970. */
-export type Moment = Date | number
+export type PointInTime = Date | number
+/** @prefer PointInTime */
+export type Moment = PointInTime
 
 /** Options of calls that wait for a response. */
 export interface CallOptions {
@@ -91,13 +93,13 @@ export const allowedMoment = 'a valid Date, or whole milliseconds since 1970, no
 
 const momentMsMax = 8.64e15
 
-/** Returns milliseconds since 1970, or undefined if the value is not a valid {@link Moment}. */
-export function momentMs (moment: Moment): number | undefined {
+/** Returns milliseconds since 1970, or undefined if the value is not a valid {@link PointInTime}. */
+export function momentMs (moment: PointInTime): number | undefined {
   const ms = moment instanceof Date ? moment.getTime() : moment
   return Number.isInteger(ms) && (ms === 0 || ms >= timeMsMin) && ms <= momentMsMax ? ms : undefined
 }
 
-export function requireMoment (name: string, moment: Moment): number {
+export function requireMoment (name: string, moment: PointInTime): number {
   const ms = momentMs(moment)
   if (ms === undefined) throw invalidArgument(name, moment, allowedMoment)
   return ms

@@ -17,7 +17,7 @@ export type {
 export type { Admin, GroupDetails, NewTopic, PartitionDetails, TopicDetails, TopicSummary } from './admin/admin.ts'
 export type { ReleasedSlots, ReleaseSlotsOptions } from './ordered/slot-release.ts'
 export type { Acl, AclFilter, AclOperation } from './admin/acls.ts'
-export type { AlertList, MissingPart, NewSilence } from './admin/monitor-admin.ts'
+export type { AlertList, MissingPart, NewSilence, UnavailableSource } from './admin/monitor-admin.ts'
 export type { ListedAlert } from './admin/monitor-merge.ts'
 export type { Alert, Silence } from '../domain/alert.ts'
 export type { Quota, QuotaChanges, QuotaEntity, QuotaName } from './admin/quotas.ts'
@@ -39,7 +39,7 @@ export type { AssignedTopic } from './consumer/assignment.ts'
 export type { MessageWorker } from './consumer/ordered-work.ts'
 export type { FetchOptions, FetchResult, Reader, ReaderOptions, ReadFrom } from './reader/reader.ts'
 export type { Table, TableChange, TableInput, TableOptions } from './table/table.ts'
-export type { PortionContext, PortionWorker } from './consumer/batch-work.ts'
+export type { BatchContext, BatchHandler, PortionContext, PortionWorker } from './consumer/batch-work.ts'
 export type { ConsumedMessage, NextOffset } from './consumer/consumed-message.ts'
 export type { DelayConditions } from './delayed/delay-conditions.ts'
 export type {
@@ -47,6 +47,7 @@ export type {
   DelayedMessage,
   DelayedOutcome,
   DelayedStats,
+  KeyedName,
   MessageName,
   OutcomeListener,
   OwnName
@@ -58,6 +59,7 @@ export type {
   DurationUnit,
   HeaderValue,
   Moment,
+  PointInTime,
   ProduceMessage,
   Size
 } from './arguments.ts'
@@ -84,6 +86,7 @@ export type {
 } from './tracing/diagnostics.ts'
 export { SendBatchError } from './producer/message-to-send.ts'
 export type { MessageToSend, SentMessage } from './producer/message-to-send.ts'
+export type { OutgoingMessage } from './producer/outgoing-message.ts'
 export type { Producer } from './producer/producer.ts'
 export type { GroupMemberName, OffsetToCommit, Transaction } from './transactions/transaction.ts'
 export type {

@@ -36,7 +36,7 @@ const producersMax = 1000
  *
  * @example
  * await using client = new RingMQ({ brokers: ['127.0.0.1:9092'] })
- * const { id } = await client.delayedProducer().produceDelayed({ topic: 'orders', value: 'hello' }, '10s')
+ * await client.producer().send({ topic: 'orders', value: 'hello' })
  */
 export class RingMQ {
   #cluster: ClusterOptions | Cluster
@@ -81,13 +81,13 @@ export class RingMQ {
 
   /**
    * Returns the API for managing topics and consumer groups.
-   * @example await client.admin().createTopic({ name: 'orders', partitions: 3, replicas: 3 })
+   * @example await client.admin().ensureTopic({ name: 'orders', partitions: 3, replicas: 3 })
    */
   admin (): Admin {
     return new Admin(this.#open)
   }
 
-  /** Returns a producer for delayed messages. Without options, every call returns the same instance. */
+  /** Returns the API for waiting messages and schedules. Without options, every call returns the same instance. */
   delayedProducer<Key = Bytes, Value = Bytes> (
     options?: DelayedProducerOptions<Key, Value>
   ): DelayedProducer<Key, Value> {
@@ -100,11 +100,16 @@ export class RingMQ {
    * group.
    *
    * @example
-   * const producer = client.transactionProducer({ group: 'shop', topics: ['orders'], listener })
+   * const producer = client.halfMessageProducer({ group: 'shop', topics: ['orders'], listener })
    * await producer.sendTransactional({ topic: 'orders', value: 'paid' })
    */
-  transactionProducer (options: TransactionOptions): TransactionProducer {
+  halfMessageProducer (options: TransactionOptions): TransactionProducer {
     return new TransactionProducer(options, async () => (await this.#open()).transactions)
+  }
+
+  /** @prefer halfMessageProducer */
+  transactionProducer (options: TransactionOptions): TransactionProducer {
+    return this.halfMessageProducer(options)
   }
 
   /**
@@ -140,12 +145,7 @@ export class RingMQ {
    * Returns a producer whose messages stay in order within their message group. Calls with the same options share one
    * producer.
    *
-   * @example
-   * const producer = client.orderedProducer()
-   * await producer.sendOrderedMessages('orders', [
-   *   { messageGroup: 'anna', value: 'ordered' },
-   *   { messageGroup: 'anna', value: 'paid' }
-   * ])
+   * @example await client.orderedProducer().send({ topic: 'orders', messageGroup: 'anna', value: 'paid' })
    * @throws RingMQError  INVALID_ARGUMENT
    */
   orderedProducer<Key = Bytes, Value = Bytes> (
@@ -162,10 +162,7 @@ export class RingMQ {
   /**
    * Creates a consumer that reads topics as a member of a group, and processes each message at least once.
    *
-   * @example
-   * await client.consumer({ group: 'mails', topics: ['orders'] }).run(async messages => {
-   *   for (const { value } of messages) await sendMail(value)
-   * })
+   * @example await client.consumer({ group: 'mails', topics: ['orders'] }).forEach(({ value }) => sendMail(value))
    */
   consumer<Key = Buffer, Value = Buffer> (options: ConsumerOptions<Key, Value>): Consumer<Key, Value> {
     return new Consumer(options, this.#runs, this.#open)
@@ -200,9 +197,7 @@ export class RingMQ {
    *
    * @example
    * const consumer = client.transactionalConsumer({ group: 'billing', topics: ['orders'] })
-   * await consumer.run((messages, tx) => {
-   *   for (const { key, value } of messages) tx.send({ topic: 'invoices', key, value: invoiceOf(value) })
-   * })
+   * await consumer.forEach(({ key, value }, tx) => { tx.send({ topic: 'invoices', key, value: invoiceOf(value) }) })
    */
   transactionalConsumer<Key = Buffer, Value = Buffer> (
     options: TransactionalConsumerOptions<Key, Value>
@@ -215,8 +210,8 @@ export class RingMQ {
    * letter.
    *
    * @example
-   * const consumer = client.retryingConsumer({ group: 'mails', topics: ['orders'], retry: { maxRetries: 5 } })
-   * await consumer.run(async ({ value }) => { await sendMail(value) })
+   * const consumer = client.retryingConsumer({ group: 'mails', topics: ['orders'], retries: 5 })
+   * await consumer.forEach(({ value }) => sendMail(value))
    */
   retryingConsumer<Key = Buffer, Value = Buffer> (
     options: RetryingConsumerOptions<Key, Value>

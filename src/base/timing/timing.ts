@@ -7,7 +7,7 @@ export const overlapPolicies = ['allow', 'skip'] as const
 
 /** Either `cron` and `timeZone` are set, or `everyMs` and `offsetMs`. The other two are empty or 0. */
 export interface Timing {
-  /** An expression as `normalCron` spells it. */
+  /** The cron expression, in upper case and with single spaces. A nickname is replaced by its fields. */
   readonly cron: string
   readonly timeZone: string
   /** The ticks are the multiples of this interval since 1970, plus `offsetMs`. */

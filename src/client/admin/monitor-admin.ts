@@ -24,12 +24,14 @@ const feature: OwnFeature = { name: 'history and alerts', level: consoleLevel }
 const brokerMsMax = 8000
 
 /** A broker whose part is missing from a result. */
-export interface MissingPart {
+export interface UnavailableSource {
   /** The code of the error, such as `BROKER_NOT_AVAILABLE`. */
   readonly code: string
   /** Names the broker and the cause. */
   readonly detail: string
 }
+/** @prefer UnavailableSource */
+export type MissingPart = UnavailableSource
 
 /** The result of `admin.listAlerts`. */
 export interface AlertList {
@@ -40,7 +42,7 @@ export interface AlertList {
   /** The silences that have not ended. */
   readonly silences: readonly Silence[]
   /** The brokers that did not respond, and whose alerts are therefore missing. */
-  readonly incomplete: readonly MissingPart[]
+  readonly incomplete: readonly UnavailableSource[]
 }
 
 export interface HistoryQuery {
@@ -160,7 +162,7 @@ export class MonitorAdmin {
       return response
     }))
     const responses = new Map<number, Response>()
-    const incomplete: MissingPart[] = []
+    const incomplete: UnavailableSource[] = []
     for (const [index, result] of results.entries()) {
       const { brokerId } = asked[index]!
       if (result.status === 'fulfilled') responses.set(brokerId, result.value)

@@ -14,6 +14,8 @@ export interface RingMQOptions extends SecurityOptions {
    */
   readonly brokers: string | readonly string[]
   /** How long a call may wait and retry before it fails: milliseconds, or text such as `'2m'`; 30 s by default. */
+  readonly timeout?: Duration | undefined
+  /** @prefer timeout */
   readonly timeoutMs?: Duration | undefined
   /** Identifies this program in requests, group member lists and tracing spans; `ringmq` by default. */
   readonly clientId?: string | undefined
@@ -33,7 +35,15 @@ const defaultTimeoutMs = 30_000
 const responseTimeoutMsMax = 10_000
 const timeoutMsMax = 2 ** 31 - 1
 const nameBytesMax = 255
-const optionNames = ['brokers', 'timeoutMs', 'clientId', 'rack', 'tls', 'sasl'] as const satisfies ReadonlyArray<
+const optionNames = [
+  'brokers',
+  'timeout',
+  'timeoutMs',
+  'clientId',
+  'rack',
+  'tls',
+  'sasl'
+] as const satisfies ReadonlyArray<
   keyof RingMQOptions
 >
 
@@ -53,7 +63,11 @@ export function clusterAt (given: RingMQOptions): ClusterOptions {
   }
   const timeoutMs = durationMs(timeout)
   if (timeoutMs === undefined || timeoutMs < 1 || timeoutMs > timeoutMsMax) {
-    throw invalidArgument('timeoutMs', timeout, `${allowedDuration}; from 1 to ${timeoutMsMax} ms`)
+    throw invalidArgument(
+      'timeoutMs' in given ? 'timeoutMs' : 'timeout',
+      timeout,
+      `${allowedDuration}; from 1 to ${timeoutMsMax} ms`
+    )
   }
   for (const [option, name] of Object.entries({ clientId, rack })) {
     const isName = typeof name === 'string' && name !== '' && Buffer.byteLength(name) <= nameBytesMax

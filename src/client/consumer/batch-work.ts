@@ -12,7 +12,7 @@ import type { BatchSize } from './batch-size.ts'
 import { notDone } from './pull.ts'
 
 /** The context that `consumer.run` passes to its handler. */
-export interface PortionContext extends WorkContext {
+export interface BatchContext extends WorkContext {
   /**
    * Commits the offsets of all messages that the consumer has delivered so far. With `last`, it commits only that
    * message's partition, up to and including the message.
@@ -22,19 +22,24 @@ export interface PortionContext extends WorkContext {
 }
 
 /** The handler of `consumer.run`. The messages count as processed when it resolves. */
-export type PortionWorker<Key = Buffer, Value = Buffer> = (
+export type BatchHandler<Key = Buffer, Value = Buffer> = (
   messages: ReadonlyArray<ConsumedMessage<Key, Value>>,
-  context: PortionContext
+  context: BatchContext
 ) => unknown
+
+/** @prefer BatchContext */
+export type PortionContext = BatchContext
+/** @prefer BatchHandler */
+export type PortionWorker<Key = Buffer, Value = Buffer> = BatchHandler<Key, Value>
 
 export class BatchWork implements ReadingWork {
   readonly #reading: Reading
   readonly #size: BatchSize
-  readonly #work: PortionWorker
+  readonly #work: BatchHandler
   /** The next offset of each partition whose delivered messages the program has not committed. */
   readonly #delivered: Map<string, NextOffset>
 
-  constructor (reading: Reading, size: BatchSize, work: PortionWorker) {
+  constructor (reading: Reading, size: BatchSize, work: BatchHandler) {
     this.#reading = reading
     this.#size = size
     this.#work = work

@@ -103,7 +103,7 @@ const groupOptionNames = [
 ] as const satisfies ReadonlyArray<keyof GroupOptions>
 const isolations: readonly unknown[] = ['read-committed', 'read-uncommitted'] satisfies Isolation[]
 const defaultMessagesMax = 1000
-const defaultRetries = 5
+export const defaultRetries = 5
 const defaultSessionMs = 30_000
 export const defaultRebalanceMs = 60_000
 /** The protocol encodes these timeouts as 32-bit integers. */

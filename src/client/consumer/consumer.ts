@@ -13,7 +13,7 @@ import { type LoopBatch, LoopWork, MessageLoop } from './message-loop.ts'
 import type { MessageWorker } from './ordered-work.ts'
 import type { OpenClient } from '../open-client.ts'
 import { BatchSize } from './batch-size.ts'
-import type { PortionWorker } from './batch-work.ts'
+import type { BatchHandler } from './batch-work.ts'
 import { type Offer, Pull } from './pull.ts'
 import { startTimer } from '../timers.ts'
 import { traced } from '../tracing/tracing.ts'
@@ -62,10 +62,10 @@ export class Consumer<Key = Buffer, Value = Buffer> extends GroupConsumer
    *
    * @example await consumer.run(async messages => { for (const { key, value } of messages) await store(key, value) })
    */
-  async run (work: PortionWorker<Key, Value>, options: CallOptions = {}): Promise<void> {
+  async run (work: BatchHandler<Key, Value>, options: CallOptions = {}): Promise<void> {
     checkCall(work, options)
     const size = this.#batchSize()
-    const typed: PortionWorker = (messages, context) => work(this.#deserializer.all(messages), context)
+    const typed: BatchHandler = (messages, context) => work(this.#deserializer.all(messages), context)
     await this.consume(options, async ({ consume, works, router }, signals) => {
       const tracedWork = traced(this.options.group, typed, router.cluster)
       await consume(this.options, reading => new works.BatchWork(reading, size, tracedWork), signals)

@@ -1,15 +1,19 @@
 /** The public types that identify and describe delayed messages. */
 import { PendingStatus } from '../../domain/pending-status.ts'
 
-/** Identifies a delayed message by the idempotency key (`ownId`) that it was sent with. */
-export interface OwnName {
+/** Identifies a delayed message by the idempotency key that it was sent with. */
+export interface KeyedName {
   readonly topic: string
-  readonly ownId: string
+  readonly idempotencyKey: string
   /** The option `partitionBy` that the message was sent with, or its record's key if another client sent it. */
   readonly partitionBy?: string | undefined
 }
-/** Identifies a delayed message, either by its id or by its topic and `ownId`. */
-export type MessageName = string | OwnName
+/** @prefer KeyedName */
+export interface OwnName extends Omit<KeyedName, 'idempotencyKey'> {
+  readonly ownId: string
+}
+/** Identifies a delayed message, either by its id or by its topic and idempotency key. */
+export type MessageName = string | KeyedName | OwnName
 
 /** The content of a message, which only `query` returns, and only until the message has ended. */
 export interface DelayedContent {
@@ -22,14 +26,14 @@ export interface DelayedContent {
   /**
    * Why the content is missing: `TOPIC_AUTHORIZATION_FAILED` without Read on the topic, `UNSUPPORTED_VERSION` from an
    * earlier broker, `KAFKA_STORAGE_ERROR` if the broker cannot read it, or `THROTTLING_QUOTA_EXCEEDED` if the contents
-   * of other queries have used up `timeoutMs`.
+   * of other queries have used up `timeout`.
    */
   readonly contentError?: string
 }
 
 /** The state of a delayed or half message, as the broker reports it. */
 export interface DelayedMessage extends DelayedContent {
-  /** The message id, or null if no message has the requested `ownId`. */
+  /** The message id, or null if no message has the requested idempotency key. */
   readonly id: string | null
   /** The idempotency key that the message was sent with, or null if it has none. */
   readonly ownId: string | null
@@ -56,9 +60,9 @@ export interface DelayedMessage extends DelayedContent {
   readonly priority?: number
   /** The delay of a held message in milliseconds, which counts from its release. */
   readonly afterReleaseMs?: number
-  /** The `ownId` of the message that this one cancels when it is delivered. */
+  /** The idempotency key of the message that this one cancels when it is delivered. */
   readonly cancels?: string
-  /** The `ownId` of the message that this one releases when it is delivered. */
+  /** The idempotency key of the message that this one releases when it is delivered. */
   readonly releases?: string
   /** A cancel, release or replacement names the message, and is undecided until an open transaction ends. */
   readonly awaitsTransaction?: true

@@ -9,7 +9,7 @@ import {
   type Duration,
   durationMs,
   type HeaderValue,
-  type Moment,
+  type PointInTime,
   momentMs,
   optionsProblem,
   type ProduceMessage,
@@ -20,28 +20,34 @@ import {
   unlessAborted
 } from '../arguments.ts'
 import {
+  checkedDelay,
   conditionNames,
-  conditionsProblem,
+  type Delay,
   type DelayConditions,
   keyProblem,
-  optionalKeyProblem,
-  partitionChoosers,
-  partitionKeyOf
+  optionalKeyProblem
 } from './delay-conditions.ts'
-import type { DelayedMessage, DelayedStats, MessageName, OutcomeListener, OwnName } from './delayed-message.ts'
+import type {
+  DelayedMessage,
+  DelayedStats,
+  KeyedName,
+  MessageName,
+  OutcomeListener,
+  OwnName
+} from './delayed-message.ts'
 import type { DelayedReports } from './delayed-list.ts'
 import type { DelayedMessages } from './delayed-messages.ts'
-import type { Delay, DelayedWriter } from './delayed-writer.ts'
+import type { DelayedWriter } from './delayed-writer.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { LazyParts } from '../producer/lazy-parts.ts'
 import { parseMessageId } from './message-id.ts'
 import type { OutcomeWatch } from './outcome-watch.ts'
-import { messageToSendProblem, namedPartition, produceFields } from '../producer/message-to-send.ts'
+import { delivery, messageToSendProblem, produceFields, warnOfSendOptions } from '../producer/message-to-send.ts'
+import { checkedMessage, type OutgoingMessage } from '../producer/outgoing-message.ts'
 import { type AnySerializers, checkSerializers, serialized, type SerializerOptions } from '../producer/serializers.ts'
 import { type ScheduleTiming, timingOf } from '../schedule-timing.ts'
 import type { MessageSchedules } from '../schedules/message-schedules.ts'
 import type { Schedule, ScheduleName, ScheduleWithMessage } from '../schedules/schedule.ts'
-import { warnOnce } from '../warnings.ts'
 
 /** One of the predefined delays, given by its duration or by its level from 1 to 18. */
 export type DelayLevel =
@@ -75,7 +81,7 @@ export interface DelayedProducerOptions<Key = Bytes, Value = Bytes> extends Seri
   readonly onOutcome?: OutcomeListener | undefined
 }
 
-/** Options of the calls that send a delayed message. */
+/** Options of the calls that take a message and its delay as separate arguments. */
 export interface DelayOptions extends DelayConditions, CallOptions {}
 
 /** Options of `delayedProducer.query`. */
@@ -88,9 +94,9 @@ export interface QueryOptions extends CallOptions {
 export interface ListOptions extends CallOptions {
   readonly topic: string
   /** Lists only messages that are due at or after this time. */
-  readonly from?: Moment | undefined
+  readonly from?: PointInTime | undefined
   /** Lists only messages that are due before this time. */
-  readonly until?: Moment | undefined
+  readonly until?: PointInTime | undefined
 }
 
 /** Options of `delayedProducer.stats`. */
@@ -114,7 +120,7 @@ export interface DelayedParts {
   readonly outcomes: OutcomeWatch
 }
 
-/** Sends messages to any topic for later delivery. Every failure is a `RingMQError`. */
+/** Manages the messages that wait for later delivery, and schedules. Every failure is a `RingMQError`. */
 export class DelayedProducer<Key = Bytes, Value = Bytes> {
   readonly #parts: LazyParts<DelayedParts>
   readonly #serializers: AnySerializers | undefined
@@ -144,11 +150,19 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Sends a message for delivery after one of the predefined delays, counted from its arrival at the broker.
-   * @returns the message's id, once the message is stored
+   * Sends a delayed message as `producer.send` does, and reports how it ends to this producer's `onOutcome`.
    *
-   * @example const { id } = await delayed.produceDelayed({ topic: 'orders', value: 'check payment' }, '30m')
+   * @example const { id } = await delayed.send({ topic: 'orders', value: 'check payment', delay: '30m' })
    */
+  async send (message: OutgoingMessage<Key, Value>): Promise<{ id: string }> {
+    warnOfSendOptions(arguments[1])
+    const checked = checkedMessage(serialized(message, this.#serializers), 'key')
+    const delay = checked[delivery]
+    if (delay === undefined) throw invalidArgument('delay', delay, `a Date, or ${allowedDuration}`)
+    return await this.#parts.use(parts => this.#send(parts, checked, delay))
+  }
+
+  /** Takes one of the predefined delays. @prefer Producer.send */
   produceDelayed (
     message: ProduceMessage<Key, Value, HeaderValue>,
     level: DelayLevel,
@@ -156,25 +170,16 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   ): Promise<{ id: string }> {
     const number = typeof level === 'number' ? level : delayLevels.indexOf(level) + 1
     if (delayLevels[number - 1] === undefined) {
-      return Promise.reject(
-        invalidArgument(
-          'level',
-          level,
-          `1 to 18, or one of ${delayLevels.join(', ')}; produceDelayedAfter takes any other delay`
-        )
-      )
+      const allowed = `1 to 18, or one of ${delayLevels.join(', ')}; producer.send takes any other delay`
+      return Promise.reject(invalidArgument('level', level, allowed))
     }
     return this.#put(message, 'ringmq-delay-level', number, options)
   }
 
-  /**
-   * Sends a message for delivery at a given time. If that time has passed, the message is delivered at once.
-   *
-   * @example await delayed.produceDelayedAt({ topic: 'orders', value: 'happy new year' }, new Date('2027-01-01'))
-   */
+  /** @prefer Producer.send */
   produceDelayedAt (
     message: ProduceMessage<Key, Value, HeaderValue>,
-    at: Moment,
+    at: PointInTime,
     options?: DelayOptions
   ): Promise<{ id: string }> {
     const atMs = momentMs(at)
@@ -182,12 +187,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     return this.#put(message, 'ringmq-deliver-at', atMs, options)
   }
 
-  /**
-   * Sends a message for delivery after any delay, counted from its arrival at the broker.
-   *
-   * @example
-   * await delayed.produceDelayedAfter({ topic: 'orders', value: 'check payment' }, '45m', { ownId: 'order-17' })
-   */
+  /** @prefer Producer.send */
   produceDelayedAfter (
     message: ProduceMessage<Key, Value, HeaderValue>,
     delay: Duration,
@@ -198,10 +198,10 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     return this.#put(message, 'ringmq-delay-ms', delayMs, options)
   }
 
-  /** An alias of {@link produceDelayedAt}. */
+  /** @prefer Producer.send */
   sendDelayed (
     message: ProduceMessage<Key, Value, HeaderValue>,
-    deliveryTime: Moment,
+    deliveryTime: PointInTime,
     options?: DelayOptions
   ): Promise<{ id: string }> {
     return this.produceDelayedAt(message, deliveryTime, options)
@@ -211,9 +211,9 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * Returns the current state of a message. Until it has ended, a client that may read the topic also gets its key,
    * value and headers.
    *
-   * @param message  the message's id, or its topic and `ownId`
+   * @param message  the message's id, or its topic and `idempotencyKey`
    *
-   * @example const { state, due, value } = await delayed.query({ topic: 'orders', ownId: 'order-17' })
+   * @example const { state, due, value } = await delayed.query({ topic: 'orders', idempotencyKey: 'order-17' })
    */
   query (message: MessageName, options?: QueryOptions): Promise<DelayedMessage> {
     const { content = true } = options ?? {}
@@ -237,7 +237,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    *
    * @example await delayed.reschedule(id, Date.now() + 60_000)
    */
-  reschedule (message: MessageName, at: Moment, options?: CallOptions): Promise<DelayedMessage> {
+  reschedule (message: MessageName, at: PointInTime, options?: CallOptions): Promise<DelayedMessage> {
     const atMs = momentMs(at)
     if (atMs === undefined) return Promise.reject(invalidArgument('at', at, allowedMoment))
     return this.#request('reschedule', message, atMs, options)
@@ -247,7 +247,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
    * Releases a held message, whose delay counts from now. The returned state is `waiting` on success, also if the
    * message was released before, and otherwise says how it had already ended.
    *
-   * @example const { state, due } = await delayed.release({ topic: 'orders', ownId: 'order-17' })
+   * @example const { state, due } = await delayed.release({ topic: 'orders', idempotencyKey: 'order-17' })
    */
   release (message: MessageName, options?: CallOptions): Promise<DelayedMessage> {
     return this.#request('release', message, undefined, options)
@@ -291,8 +291,8 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Creates or replaces a schedule, which delivers the message once at each tick, with the headers `ringmq-schedule`
-   * (the name) and `ringmq-tick` (milliseconds since 1970). If its ticks are unchanged, no run is lost or repeated, so
+   * Creates or replaces a schedule, which delivers the message once in each run, with the headers `ringmq-schedule`
+   * (the name) and `ringmq-tick` (milliseconds since 1970). If its timing is unchanged, no run is lost or repeated, so
    * every instance of a program may call this when it starts.
    *
    * The schedule and its messages are in partition 0, whatever the key, unless the message names a `partition`.
@@ -321,7 +321,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Deletes a schedule. No tick runs after the call has returned.
+   * Deletes a schedule. It does not run after the call has returned.
    * @returns false if there is no such schedule
    *
    * @example await delayed.deleteSchedule({ topic: 'reports', name: 'report' })
@@ -340,7 +340,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Pauses a schedule. The ticks during a pause never run, and a schedule that is set again stays paused.
+   * Pauses a schedule. The runs during a pause are skipped, and a schedule that is set again stays paused.
    * @throws RingMQError  NOT_FOUND
    *
    * @example await delayed.pauseSchedule({ topic: 'reports', name: 'report' })
@@ -350,7 +350,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Lets a paused schedule go on with its next tick.
+   * Lets a paused schedule go on with its next run.
    * @throws RingMQError  NOT_FOUND
    *
    * @example await delayed.resumeSchedule({ topic: 'reports', name: 'report' })
@@ -360,7 +360,7 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Sends a schedule's message now, even if the schedule is paused. Its next tick stays.
+   * Sends a schedule's message now, even if the schedule is paused. Its next run stays.
    * @returns the message's offset in each partition that has the schedule
    * @throws RingMQError  NOT_FOUND
    *
@@ -408,22 +408,15 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     options: DelayOptions | undefined
   ): Promise<{ id: string }> {
     let message: RawMessage
+    let delay: Delay = { header, value }
     try {
       message = serialized(given, this.#serializers)
+      const problem = messageToSendProblem(message, 'key', delayedFields) ?? optionsProblem(options, delayOptionNames)
+      if (problem !== undefined) throw problem
+      if ('ownId' in message) throw new RingMQError('INVALID_ARGUMENT', 'ownId belongs in the options after the delay')
+      if (options !== undefined) delay = checkedDelay(message, delay, options, options.ownId)
     } catch (problem) {
       return Promise.reject(problem)
-    }
-    const problem = messageToSendProblem(message, 'key', delayedFields) ?? optionsProblem(options, delayOptionNames) ??
-      (options === undefined ? undefined : conditionsProblem(options, header === 'ringmq-deliver-at')) ??
-      ('ownId' in message
-        ? new RingMQError('INVALID_ARGUMENT', 'ownId belongs in the options after the delay')
-        : undefined)
-    if (problem !== undefined) return Promise.reject(problem)
-    const delay = options === undefined ? { header, value } : { ...options, header, value }
-    if (partitionKeyOf(delay) !== undefined && namedPartition(message, 'key') !== undefined) {
-      const name = partitionChoosers.find(name => options![name] !== undefined)!
-      const option = name === 'ownId' ? 'an ownId' : `the option ${name}`
-      warnOnce(`the partition of a delayed message with ${option} has no effect: the ${name} chooses the partition`)
     }
     const { loaded } = this.#parts
     if (loaded !== undefined && options?.signal === undefined) return this.#send(loaded, message, delay)
@@ -443,17 +436,9 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
     options: CallOptions | undefined,
     optionNames: readonly string[] = callOptionNames
   ): Promise<DelayedMessage> {
-    const place = typeof name === 'string' ? parseMessageId(name) : name
-    if (place === undefined) {
-      return Promise.reject(
-        invalidArgument(
-          'id',
-          name,
-          'the id of a delayed message, such as 4f1c22ab-0-17; an ownId needs its topic: { topic, ownId }'
-        )
-      )
-    }
-    const problem = (typeof name === 'string' ? undefined : ownNameProblem(name)) ??
+    const place = typeof name === 'string' ? parseMessageId(name) : ownNameOf(name)
+    if (place === undefined) return Promise.reject(invalidArgument('id', name, allowedId))
+    const problem = (typeof name === 'string' ? undefined : keyedNameProblem(name)) ??
       optionsProblem(options, optionNames)
     if (problem !== undefined) return Promise.reject(problem)
     const { loaded } = this.#parts
@@ -465,9 +450,11 @@ export class DelayedProducer<Key = Bytes, Value = Bytes> {
   }
 }
 
+const allowedId =
+  'the id of a delayed message, such as 4f1c22ab-0-17; an idempotency key needs its topic: { topic, idempotencyKey }'
 const callOptionNames = ['signal'] as const satisfies ReadonlyArray<keyof CallOptions>
 const queryOptionNames = ['content', 'signal'] as const satisfies ReadonlyArray<keyof QueryOptions>
-const delayOptionNames = [...conditionNames, 'signal'] as const satisfies ReadonlyArray<keyof DelayOptions>
+const delayOptionNames = [...conditionNames, 'idempotencyKey', 'signal']
 const listOptionNames = ['topic', 'from', 'until', 'signal'] as const satisfies ReadonlyArray<keyof ListOptions>
 const statsOptionNames = ['topic', 'signal'] as const satisfies ReadonlyArray<keyof DelayedStatsOptions>
 /**
@@ -482,8 +469,14 @@ function nameProblem (name: unknown): RingMQError | undefined {
   return isGood ? undefined : invalidArgument('name', name, 'a text of 1 to 200 bytes')
 }
 
-const ownNameProblem = (name: OwnName): RingMQError | undefined =>
-  topicProblem(name?.topic) ?? keyProblem('ownId', name.ownId) ?? optionalKeyProblem('partitionBy', name.partitionBy)
+const isKeyed = (name: KeyedName | OwnName): name is KeyedName => (name as OwnName)?.ownId === undefined
+
+const ownNameOf = (name: KeyedName | OwnName): OwnName =>
+  name && isKeyed(name) ? { ...name, ownId: name.idempotencyKey } : name
+
+const keyedNameProblem = (name: KeyedName | OwnName): RingMQError | undefined =>
+  topicProblem(name?.topic) ?? keyProblem(isKeyed(name) ? 'idempotencyKey' : 'ownId', ownNameOf(name).ownId) ??
+    optionalKeyProblem('partitionBy', name.partitionBy)
 
 const noSchedule = ({ topic, name }: ScheduleName): RingMQError =>
   new RingMQError('NOT_FOUND', `topic ${topic} has no schedule ${JSON.stringify(name)}`)

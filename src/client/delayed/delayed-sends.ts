@@ -5,7 +5,7 @@ import { durationMs } from '../arguments.ts'
 import { DelayedWriter } from './delayed-writer.ts'
 import { parseMessageId } from './message-id.ts'
 import type { MarkBatch } from '../producer/batch-builder.ts'
-import type { RawSend, SentMessage } from '../producer/message-to-send.ts'
+import { delivery, type RawSend, type SentMessage } from '../producer/message-to-send.ts'
 import type { Partitioner } from '../producer/producer-options.ts'
 import type { TopicRouter } from '../cluster/topic-router.ts'
 
@@ -19,7 +19,7 @@ export class DelayedSends {
 
   /** @param isPart  see {@link Admission.enter} */
   async send (message: RawSend, isPart: boolean): Promise<SentMessage> {
-    const delay = { header: 'ringmq-delay-ms', value: durationMs(message.delay!)! } as const
+    const delay = message[delivery] ?? { header: 'ringmq-delay-ms', value: durationMs(message.delay!)! } as const
     const stored = this.#writer.putUntraced(message, delay, isPart)
     this.#inFlight.add(stored)
     try {

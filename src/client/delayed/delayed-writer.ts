@@ -17,7 +17,7 @@ import { brokerTimeoutMs, inTimeFor, type Outage } from '../deadlines.ts'
 import { tooLargeFor } from '../errors/message-too-large.ts'
 import { HeaderBlock } from '../producer/header-block.ts'
 import { SerialAccumulator, Accumulators, type QueuedBatch } from '../producer/accumulator.ts'
-import { addConditions, type DelayConditions, partitionKeyOf } from './delay-conditions.ts'
+import { addConditions, type Delay, partitionKeyOf } from './delay-conditions.ts'
 import { messageIdPrefix } from './message-id.ts'
 import { namedPartition, namedTimestamp, noSuchPartition } from '../producer/message-to-send.ts'
 import { requestExtension } from '../cluster/extension-apis.ts'
@@ -28,12 +28,6 @@ import { traceSend, tracesSends } from '../tracing/tracing.ts'
 import { isForgotten, isRejected, ProducerSequence } from '../producer/producer-sequence.ts'
 import { SharedRequests } from '../producer/shared-requests.ts'
 import type { PartitionResponse } from '../cluster/partition-request.ts'
-
-export interface Delay extends DelayConditions {
-  /** The header that sets the delivery time, or that names the transaction of a half message. */
-  readonly header: 'ringmq-deliver-at' | 'ringmq-delay-ms' | 'ringmq-delay-level' | 'ringmq-transaction'
-  readonly value: number | string
-}
 
 interface Batch {
   readonly builder: BatchBuilder

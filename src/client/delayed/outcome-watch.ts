@@ -26,7 +26,8 @@ import { runOutsideSpans } from '../tracing/spans.ts'
 import { warnOnce } from '../warnings.ts'
 import { type DelayedOutcome, type OutcomeListener, stateNames } from './delayed-message.ts'
 import type { PendingRow } from './delayed-messages.ts'
-import type { Delay, DelayedWriter } from './delayed-writer.ts'
+import type { Delay } from './delay-conditions.ts'
+import type { DelayedWriter } from './delayed-writer.ts'
 import { formatMessageId, parseMessageId } from './message-id.ts'
 
 interface Watched {

@@ -57,7 +57,7 @@ export interface TransactionListener {
   ): TransactionState | Promise<TransactionState>
 }
 
-/** Options of `client.transactionProducer()`. */
+/** Options of `client.halfMessageProducer()`. */
 export interface TransactionOptions {
   /**
    * The name of the producer group, whose members can all report the outcomes of each other's transactions. It may
@@ -78,7 +78,7 @@ export interface TransactionOptions {
   readonly onError?: ((error: unknown) => void) | undefined
 }
 
-/** Options of `transactionProducer.sendTransactional`. */
+/** Options of `sendTransactional`. */
 export interface SendOptions extends CallOptions {
   /** An id that is unique within the group while the transaction is open; random by default. */
   readonly transactionId?: string | undefined
@@ -89,7 +89,7 @@ export interface SendOptions extends CallOptions {
   readonly checkAfter?: Duration | undefined
 }
 
-/** The result of `transactionProducer.sendTransactional`. */
+/** The result of `sendTransactional`. */
 export interface TransactionResult {
   readonly transactionId: string
   /** The id of the half message. */
@@ -125,7 +125,7 @@ export class TransactionProducer {
    */
   readonly #open = new Set<string>()
 
-  /** Get an instance from `client.transactionProducer()`. @internal */
+  /** Get an instance from `client.halfMessageProducer()`. @internal */
   constructor (options: TransactionOptions, load: () => Promise<TransactionParts>) {
     checkOptions(options)
     this.#options = options

@@ -73,16 +73,17 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
   }
 
   /**
-   * Sends messages of one or several groups to a topic.
-   * @returns the partition and offset of each message, once all are stored
-   * @throws SendBatchError  if some messages may not be stored; its `results` give the outcome of each
+   * Sends a message after the earlier ones of its message group. You can call it many times without awaiting each call:
+   * concurrent messages are batched, and stay in order.
    *
-   * @example
-   * await producer.sendOrderedMessages('orders', [
-   *   { messageGroup: 'anna', value: 'ordered' },
-   *   { messageGroup: 'anna', value: 'paid' }
-   * ])
+   * @example await producer.send({ topic: 'orders', messageGroup: 'anna', value: 'paid' })
    */
+  async send (message: OrderedMessage<Key, Value, HeaderValue> & { readonly topic: string }): Promise<SentMessage> {
+    warnOfSendOptions(arguments[1])
+    return await this.#sendOne(this.#grouped(message?.topic, message?.messageGroup, message))
+  }
+
+  /** Sends a list, and rejects with a `SendBatchError` if some messages may not be stored. @prefer send */
   async sendOrderedMessages (
     topic: string,
     messages: ReadonlyArray<OrderedMessage<Key, Value, HeaderValue>>
@@ -94,14 +95,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     return await this.#send(messages.map(message => this.#grouped(topic, message.messageGroup, message)))
   }
 
-  /**
-   * Sends messages of one group to a topic.
-   *
-   * @returns the partition and offset of each message, once all are stored
-   * @throws SendBatchError  if some messages may not be stored; its `results` give the outcome of each
-   *
-   * @example await producer.sendMessageGroupBatch('orders', 'anna', [{ value: 'ordered' }, { value: 'paid' }])
-   */
+  /** Like `sendOrderedMessages`, for one message group. @prefer send */
   async sendMessageGroupBatch (
     topic: string,
     messageGroup: string,
@@ -112,11 +106,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     return await this.#send(messages.map(content => this.#grouped(topic, messageGroup, content)))
   }
 
-  /**
-   * Sends one message of a group to a topic.
-   *
-   * @example await producer.sendSingleOrderedMessage('orders', 'anna', 'order-17', 'paid')
-   */
+  /** @prefer send */
   async sendSingleOrderedMessage (
     topic: string,
     messageGroup: string,
@@ -127,11 +117,7 @@ export class OrderedProducer<Key = Bytes, Value = Bytes> {
     return await this.#sendOne(this.#grouped(topic, messageGroup, { key, value }))
   }
 
-  /**
-   * Sends one message, with `orderKey` as its message group.
-   *
-   * @example await producer.sendOrdered({ orderKey: 'user-123', message: { topic: 'user-events', value: 'login' } })
-   */
+  /** `orderKey` is the message group. @prefer send */
   async sendOrdered ({ orderKey, message }: {
     readonly orderKey: string
     readonly message: Omit<MessageToSend<Key, Value, HeaderValue>, 'partition'>

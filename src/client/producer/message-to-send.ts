@@ -12,6 +12,7 @@ import {
   type ProduceMessage,
   type RawMessage
 } from '../arguments.ts'
+import { conditionFields, type Delay } from '../delayed/delay-conditions.ts'
 import { invalidArgument, RingMQError } from '../errors/error.ts'
 import type { Partitioner } from './producer-options.ts'
 import { isNewWarning, warnOnce } from '../warnings.ts'
@@ -27,8 +28,11 @@ export interface MessageToSend<Key = Bytes, Value = Bytes, Header extends Header
   readonly delay?: Duration | undefined
 }
 
+/** The field of a {@link RawSend} that holds its checked delay and conditions, which override `delay`. */
+export const delivery = Symbol('delivery')
+
 /** A serialized message for `send`, whose header values may be lists. */
-export type RawSend = MessageToSend<Bytes, Bytes, HeaderValue>
+export type RawSend = MessageToSend<Bytes, Bytes, HeaderValue> & { readonly [delivery]?: Delay }
 
 /** Where a message was stored. */
 export interface SentMessage {
@@ -108,7 +112,8 @@ export function messageToSendProblem (
 function warnOfField (message: object, name: string, fields: readonly string[]): void {
   // A consumed message has fields that only describe where it was read.
   if (!isNewWarning(name) || 'offset' in message || message[name as keyof object] === undefined) return
-  warnOnce(`the field ${name} of a message has no effect in this call${suggestion(name, fields)}`, name)
+  const hint = conditionFields.includes(name) ? '; it needs producer.send with a delay' : suggestion(name, fields)
+  warnOnce(`the field ${name} of a message has no effect in this call${hint}`, name)
 }
 
 /**

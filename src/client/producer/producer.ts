@@ -1,14 +1,9 @@
 /** The public API for sending messages and running transactions. The first call loads the implementation. */
-import { type Bytes, type CallOptions, type HeaderValue, optionsProblem } from '../arguments.ts'
+import { type Bytes, type CallOptions, optionsProblem } from '../arguments.ts'
 import { invalidArgument } from '../errors/error.ts'
 import type { LazyParts } from './lazy-parts.ts'
-import {
-  type MessageToSend,
-  messageToSendProblem,
-  type RawSend,
-  type SentMessage,
-  warnOfSendOptions
-} from './message-to-send.ts'
+import { type RawSend, type SentMessage, warnOfSendOptions } from './message-to-send.ts'
+import { checkedMessage, type OutgoingMessage } from './outgoing-message.ts'
 import type { Handlers } from '../runs.ts'
 import type { OpenTransaction } from '../transactions/open-transaction.ts'
 import type { ProducerSettings } from './producer-options.ts'
@@ -58,8 +53,9 @@ export class Producer<Key = Bytes, Value = Bytes> {
    *   MiB are waiting for responses
    *
    * @example const { partition, offset } = await producer.send({ topic: 'orders', key: 'anna', value: 'a lamp' })
+   * @example await producer.send({ topic: 'orders', value: 'check payment', delay: '30m', idempotencyKey: 'order-17' })
    */
-  send (message: MessageToSend<Key, Value, HeaderValue>): Promise<SentMessage> {
+  send (message: OutgoingMessage<Key, Value>): Promise<SentMessage> {
     if (arguments.length > 1) warnOfSendOptions(arguments[1])
     let checked: RawSend
     try {
@@ -84,19 +80,13 @@ export class Producer<Key = Bytes, Value = Bytes> {
    *
    * @example await producer.sendBatch(lines.map(value => ({ topic: 'lines', value })))
    */
-  async sendBatch (messages: ReadonlyArray<MessageToSend<Key, Value, HeaderValue>>): Promise<SentMessage[]> {
+  async sendBatch (messages: ReadonlyArray<OutgoingMessage<Key, Value>>): Promise<SentMessage[]> {
     warnOfSendOptions(arguments[1])
     if (!Array.isArray(messages)) {
       throw invalidArgument('messages', messages, "a list such as [{ topic: 'orders', value: 'a lamp' }]")
     }
-    const serializers = this.#serializers
-    const checked = serializers === undefined
-      ? messages as readonly RawSend[]
-      : messages.map(message => serialized<RawSend>(message, serializers))
-    for (const message of checked) {
-      const problem = messageToSendProblem(message, this.#settings.partitioner)
-      if (problem !== undefined) throw problem
-    }
+    const checked: RawSend[] = []
+    for (const message of messages) checked.push(this.#checked(message))
     return await this.#parts.use(({ writer }) => writer.messages.sendBatch(checked))
   }
 
@@ -148,10 +138,7 @@ export class Producer<Key = Bytes, Value = Bytes> {
     )
   }
 
-  #checked (given: MessageToSend<Key, Value, HeaderValue>): RawSend {
-    const message = serialized<RawSend>(given, this.#serializers)
-    const problem = messageToSendProblem(message, this.#settings.partitioner)
-    if (problem !== undefined) throw problem
-    return message
+  #checked (given: OutgoingMessage<Key, Value>): RawSend {
+    return checkedMessage(serialized(given, this.#serializers), this.#settings.partitioner)
   }
 }

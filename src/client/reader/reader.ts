@@ -1,5 +1,5 @@
 /** The public API for reading a topic without a group. The first call loads the implementation. */
-import { type Moment, optionsProblem, requireMoment, requireObject, topicProblem } from '../arguments.ts'
+import { type PointInTime, optionsProblem, requireMoment, requireObject, topicProblem } from '../arguments.ts'
 import { guarded } from '../callbacks.ts'
 import { requireIsolation, requireWhole } from '../consumer/consumer-options.ts'
 import { Deserializer, type DeserializerOptions } from '../consumer/deserializers.ts'
@@ -17,7 +17,7 @@ import type { TopicReading, TopicReadingOptions } from './topic-reading.ts'
 /**
  * Where to start: at the first message, with new messages, at an offset, or at the first message at or after a time.
  */
-export type ReadFrom = 'earliest' | 'latest' | { readonly offset: number } | { readonly time: Moment }
+export type ReadFrom = 'earliest' | 'latest' | { readonly offset: number } | { readonly time: PointInTime }
 
 /** Options of `client.reader()`. */
 export interface ReaderOptions<Key = Buffer, Value = Buffer> extends DeserializerOptions<Key, Value> {

@@ -14,7 +14,7 @@
  * again at its first attempt. The original topic is always the one that the two belong to, or their writers could pass
  * a message off as one of another topic that the group reads.
  */
-import type { Moment, ProduceMessage, RawMessage } from '../arguments.ts'
+import type { PointInTime, ProduceMessage, RawMessage } from '../arguments.ts'
 import { messageGivenUp, messageRetried } from '../tracing/diagnostics.ts'
 import { errorText } from '../errors/error-text.ts'
 import type { ConsumedMessage } from '../consumer/consumed-message.ts'
@@ -35,7 +35,7 @@ export interface FailedMessage extends ProduceMessage {
 export interface FailureInfo {
   readonly errorMessage: string
   /** When the failure occurred; the current time by default. */
-  readonly failureTime?: Moment | undefined
+  readonly failureTime?: PointInTime | undefined
 }
 
 /** A message for a retrying consumer. On a retry it still has its original topic, partition, offset and timestamp. */

@@ -12,10 +12,7 @@ export interface RetryPolicy {
    * resets the attempt count.
    */
   readonly mode?: RetryMode | undefined
-  /**
-   * The number of retries after the first failure; 3 by default. If the last retry fails too, the message becomes a
-   * dead letter. With 0, it becomes one at its first failure.
-   */
+  /** The same count, and the only way to give it to `client.deadLetters()`. @prefer RetryingConsumerOptions.retries */
   readonly maxRetries?: number | undefined
   /** The delay before the first retry; `'2s'` by default. */
   readonly initialDelay?: Duration | undefined
@@ -54,15 +51,15 @@ const retriesMax = 1000
 const delayMsMax = 30 * 86_400_000
 
 /** @throws RingMQError  INVALID_ARGUMENT */
-export function checkedPolicy (policy: RetryPolicy = {}): CheckedPolicy {
+export function checkedPolicy (policy: RetryPolicy = {}, retries = 3): CheckedPolicy {
   if (typeof policy !== 'object' || policy === null) {
-    throw invalidArgument('retry', policy, 'an object such as { maxRetries: 5 }')
+    throw invalidArgument('retry', policy, "an object such as { initialDelay: '5s' }")
   }
   const problem = optionsProblem(policy, optionNames)
   if (problem !== undefined) throw problem
   const {
     mode = 'later',
-    maxRetries = 3,
+    maxRetries = retries,
     initialDelay = '2s',
     backoffFactor = 2,
     maxDelay = '30s',
@@ -70,7 +67,11 @@ export function checkedPolicy (policy: RetryPolicy = {}): CheckedPolicy {
   } = policy
   if (!modes.includes(mode)) throw invalidArgument('mode', mode, modes.join(' or '))
   if (!Number.isInteger(maxRetries) || maxRetries < 0 || maxRetries > retriesMax) {
-    throw invalidArgument('maxRetries', maxRetries, `a whole number from 0 to ${retriesMax}`)
+    throw invalidArgument(
+      'maxRetries' in policy ? 'maxRetries' : 'retries',
+      maxRetries,
+      `a whole number from 0 to ${retriesMax}`
+    )
   }
   if (typeof backoffFactor !== 'number' || !(backoffFactor >= 1 && backoffFactor < Infinity)) {
     throw invalidArgument('backoffFactor', backoffFactor, 'a number from 1 on')

@@ -3,10 +3,15 @@
  */
 import type { CallOptions } from '../arguments.ts'
 import type { WorkContext } from '../consumer/consumer-loop.ts'
-import { checkCall, type GroupOptions, loopOptions, requireWhole } from '../consumer/consumer-options.ts'
+import {
+  checkCall,
+  defaultRetries,
+  type GroupOptions,
+  loopOptions,
+  requireWhole
+} from '../consumer/consumer-options.ts'
 import type { Runs } from '../runs.ts'
 import { Deserializer } from '../consumer/deserializers.ts'
-import { invalidArgument } from '../errors/error.ts'
 import { GroupConsumer } from '../consumer/group-consumer.ts'
 import type { OpenClient } from '../open-client.ts'
 import { transactionMsOf } from '../producer/producer-options.ts'
@@ -17,10 +22,10 @@ import type { RetriedWork } from './retrying-work.ts'
 import { type CheckedPolicy, checkedPolicy, type RetryPolicy } from './retry-policy.ts'
 
 /** Options of `client.retryingConsumer()`. */
-export interface RetryingConsumerOptions<Key = Buffer, Value = Buffer>
-  extends Omit<GroupOptions<Key, Value>, 'retries'>
-{
-  /** How often and when a failed message is retried. */
+export interface RetryingConsumerOptions<Key = Buffer, Value = Buffer> extends GroupOptions<Key, Value> {
+  /** How often a failed message is retried before it becomes a dead letter, from 0 to 1,000; 3 by default. */
+  readonly retries?: number | undefined
+  /** When a failed message is retried. */
   readonly retry?: RetryPolicy | undefined
   /**
    * A stable name for this process, such as `billing-1`. After a crash, the next process with this name takes over
@@ -29,7 +34,7 @@ export interface RetryingConsumerOptions<Key = Buffer, Value = Buffer>
   readonly transactionalId?: string | undefined
 }
 
-/** Options of `retryingConsumer.run`. */
+/** Options of `retryingConsumer.forEach`. */
 export interface RetryingRunOptions extends CallOptions {
   /**
    * The maximum number of messages that are processed concurrently; 1 by default. Messages with the same key in a
@@ -55,15 +60,13 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
 
   /** Get an instance from `client.retryingConsumer()`. @internal */
   constructor (options: RetryingConsumerOptions<Key, Value>, clientRuns: Runs, load: () => Promise<OpenClient>) {
-    const loop = loopOptions(options, ['retry', 'transactionalId'])
-    if ('retries' in options) {
-      throw invalidArgument('retries', options.retries, 'retry: { maxRetries }, for each message')
-    }
-    const { transactionalId, retry } = options
+    // The loop keeps its default `retries`, which count the failures of the consumer itself.
+    const loop = { ...loopOptions(options, ['retry', 'transactionalId']), retries: defaultRetries }
+    const { transactionalId, retry, retries } = options
     transactionMsOf({ transactionalId }) // validates the id
     super({ ...loop, instanceId: transactionalId ?? null }, clientRuns, load)
     this.#deserializer = new Deserializer(options.deserializers)
-    this.#policy = checkedPolicy(retry)
+    this.#policy = checkedPolicy(retry, retries)
   }
 
   /**
@@ -74,10 +77,10 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
    * becomes a dead letter; see `client.deadLetters()`. A crash can cause recently processed messages to be processed
    * again, so the handler must tolerate duplicates.
    *
-   * @example await consumer.run(async ({ value }) => { await sendMail(value) })
+   * @example await consumer.forEach(({ value }) => sendMail(value))
    */
-  async run (
-    work: (message: RetriedMessage<Key, Value>, context: WorkContext) => void | Promise<void>,
+  async forEach (
+    work: (message: RetriedMessage<Key, Value>, context: WorkContext) => unknown,
     options: RetryingRunOptions = {}
   ): Promise<void> {
     checkCall(work, options, ['concurrency'])
@@ -95,5 +98,13 @@ export class RetryingConsumer<Key = Buffer, Value = Buffer> extends GroupConsume
         signals
       )
     })
+  }
+
+  /** @prefer forEach */
+  async run (
+    work: (message: RetriedMessage<Key, Value>, context: WorkContext) => void | Promise<void>,
+    options?: RetryingRunOptions
+  ): Promise<void> {
+    await this.forEach(work, options)
   }
 }

@@ -37,7 +37,7 @@ import { PartitionBacklog, type TakenMessage } from './partition-backlog.ts'
 import type { RetryNames } from './retry-names.ts'
 import { type CheckedPolicy, retryDelayMs } from './retry-policy.ts'
 
-export type RetriedWork = (message: RetriedMessage, context: WorkContext) => void | Promise<void>
+export type RetriedWork = (message: RetriedMessage, context: WorkContext) => unknown
 
 export interface RetryingWorkOptions extends BacklogCommitsOptions {
   readonly policy: CheckedPolicy

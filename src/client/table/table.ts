@@ -145,7 +145,7 @@ export class Table<Key = Buffer, Value = Buffer> implements Iterable<[Key, Value
    * Resolves when the table has everything that any program committed before this call. It waits for transactions that
    * are open in the topic, so call it before your own transaction writes there.
    *
-   * @throws RingMQError  TIMEOUT or a connection error after the client's `timeoutMs`
+   * @throws RingMQError  TIMEOUT or a connection error after the client's `timeout`
    *
    * @example
    * await table.catchUp()
@@ -209,7 +209,7 @@ export class Table<Key = Buffer, Value = Buffer> implements Iterable<[Key, Value
    * effect in the order of the calls.
    *
    * @throws RingMQError  NOT_APPLIED if the value is stored, but the table has not read it back within the client's
-   *   `timeoutMs`; otherwise as `producer.send`
+   *   `timeout`; otherwise as `producer.send`
    *
    * @example await table.set('lamp', '20')
    */

@@ -1,6 +1,7 @@
 /** The public API of the consumer that commits its output and its offsets in one transaction. */
 import type { CallOptions } from '../arguments.ts'
-import type { Assignment } from '../consumer/consumer-loop.ts'
+import type { ConsumedMessage } from '../consumer/consumed-message.ts'
+import type { Assignment, WorkContext } from '../consumer/consumer-loop.ts'
 import {
   checkCall,
   loopOptions,
@@ -14,6 +15,7 @@ import type { OpenClient } from '../open-client.ts'
 import { BatchSize } from '../consumer/batch-size.ts'
 import { transactionMsOf } from '../producer/producer-options.ts'
 import { traced } from '../tracing/tracing.ts'
+import type { Transaction } from './transaction.ts'
 import { generateTransactionalId } from './transactional-id.ts'
 import type { TransactionalWorker } from './transactional-work.ts'
 
@@ -42,6 +44,24 @@ export class TransactionalConsumer<Key = Buffer, Value = Buffer> extends GroupCo
     super({ ...loop, instanceId: transactionalId ?? null }, clientRuns, load)
     this.#deserializer = new Deserializer(options.deserializers)
     this.#transactionMs = transactionMs
+  }
+
+  /**
+   * Like {@link run}, but calls the handler for one message at a time. The messages of a batch share one transaction.
+   *
+   * @example await consumer.forEach(({ value }, tx) => { tx.send({ topic: 'invoices', value: invoiceOf(value) }) })
+   */
+  async forEach (
+    work: (message: ConsumedMessage<Key, Value>, transaction: Transaction, context: WorkContext) => unknown,
+    options: CallOptions = {}
+  ): Promise<void> {
+    checkCall(work, options)
+    await this.run(async (messages, transaction, context) => {
+      for (const message of messages) {
+        transaction.signal.throwIfAborted()
+        await work(message, transaction, context)
+      }
+    }, options)
   }
 
   /**

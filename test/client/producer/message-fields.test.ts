@@ -140,7 +140,7 @@ t.test('a field without effect gets one warning, and the message is sent', async
   t.match(warnings, [
     /field header .* headers/,
     /field delay /,
-    /partition of a delayed message with an ownId/,
+    /partition of a delayed message with an idempotency key/,
     /6M means minutes/
   ])
   t.equal(warnings.length, 4)

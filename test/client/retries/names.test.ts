@@ -50,7 +50,7 @@ t.test('wrong policies are refused in words', async t => {
     { backoffFactor: 0.5 },
     { topicSuffix: '.retry' },
     { topicSuffix: 'dlq' },
-    { retries: 3 },
+    { retries: -1 },
     null,
     5
   ] as any[]
@@ -64,8 +64,8 @@ t.test('wrong policies are refused in words', async t => {
       JSON.stringify(retry)
     )
   }
-  t.throws(() => client.retryingConsumer({ group: 'billing', topics: ['orders'], retries: 3 } as any), {
-    message: /^retries: 3 is not allowed; allowed: retry: /
+  t.throws(() => client.retryingConsumer({ group: 'billing', topics: ['orders'], retries: 1001 }), {
+    message: /^retries: 1001 is not allowed; allowed: a whole number from 0 to 1000/
   })
   t.throws(() => client.deadLetters({ group: '', topic: 'orders' }), { code: 'INVALID_ARGUMENT' })
   const deadLetters = client.deadLetters({ group: 'billing', topic: 'orders' })

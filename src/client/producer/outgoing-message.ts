@@ -1,0 +1,65 @@
+/** The message of `producer.send`, which can also have an idempotency key, a delivery date and conditions. */
+import {
+  type Bytes,
+  type Duration,
+  durationMs,
+  type HeaderValue,
+  type ProduceMessage,
+  requireMoment
+} from '../arguments.ts'
+import { checkedDelay, conditionFields, type DelayConditions, optionalKeyProblem } from '../delayed/delay-conditions.ts'
+import { delivery, messageToSendProblem, type RawSend, sendFields } from './message-to-send.ts'
+import type { Partitioner } from './producer-options.ts'
+
+/**
+ * A message for `producer.send`. To forward a consumed message, pass it with another topic. The fields `replace`,
+ * `hold`, `cancel`, `release`, `priority` and `partitionBy` act only together with a `delay`, which may be 0.
+ */
+export interface OutgoingMessage<Key = Bytes, Value = Bytes>
+  extends ProduceMessage<Key, Value, HeaderValue>, Omit<DelayConditions, 'ownId'>
+{
+  /** Delays delivery by a duration, counted from the message's arrival at the broker, or until a date. */
+  readonly delay?: Duration | Date | undefined
+  /**
+   * A name of 1 to 255 bytes by which the broker recognises a repeated message. With a `delay`, it selects the
+   * partition, and a repeat fails with `DUPLICATE_RESOURCE` while the first message waits. Without one, it is the
+   * default for `key`, and only a topic with `ringmq.dedup=id` drops the repeat.
+   */
+  readonly idempotencyKey?: string | undefined
+}
+
+const immediateFields = [...sendFields, 'idempotencyKey']
+const delayedFields = [...sendFields, ...conditionFields]
+
+/**
+ * Returns the message in the form that the writers take. An ordinary message is not copied.
+ * @throws RingMQError  INVALID_ARGUMENT
+ */
+export function checkedMessage (given: OutgoingMessage, partitioner: Partitioner): RawSend {
+  if (given?.delay !== undefined) return withDelivery(given, partitioner)
+  const message = given as RawSend
+  const id = given?.idempotencyKey
+  const problem = messageToSendProblem(message, partitioner, immediateFields) ??
+    optionalKeyProblem('idempotencyKey', id)
+  if (problem !== undefined) throw problem
+  if (id === undefined) return message
+  // Each partition deduplicates by itself, so a repeat needs a key to reach the same one.
+  return { ...fieldsOf(message), key: message.key ?? id, headers: { ...message.headers, 'ringmq-id': id } }
+}
+
+function withDelivery (given: OutgoingMessage, partitioner: Partitioner): RawSend {
+  const { delay } = given
+  const message = { ...fieldsOf(given), delay: delay instanceof Date ? 0 : delay }
+  const problem = messageToSendProblem(message, partitioner, delayedFields)
+  if (problem !== undefined) throw problem
+  const when = delay instanceof Date
+    ? { header: 'ringmq-deliver-at', value: requireMoment('delay', delay) } as const
+    : { header: 'ringmq-delay-ms', value: durationMs(delay!)! } as const
+  return Object.assign(message, { [delivery]: checkedDelay(message, when, given) })
+}
+
+/** Copies a message. A spread alone would miss the fields that are getters of a class. */
+function fieldsOf<Message extends OutgoingMessage> (message: Message): Message {
+  const { topic, key, value, headers, partition, timestamp } = message
+  return { ...message, topic, key, value, headers, partition, timestamp }
+}
