@@ -1,6 +1,6 @@
 /**
  * Tests every way to consume against every lifecycle event, with real brokers and sockets, following the table in
- * docs/guides/sdk.md. In most cells `a` is done, the handler of `b` is running when the event occurs, and `c` is
+ * docs/reference/sdk-behaviour.md. In most cells `a` is done, the handler of `b` is running when the event occurs, and `c` is
  * fetched but not started.
  */
 import { once } from 'node:events'

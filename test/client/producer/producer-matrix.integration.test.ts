@@ -1,6 +1,6 @@
 /**
  * Every class that sends or administers, against every event of a deployment or an outage. Each cell says what becomes
- * of the call in flight, and how often its message is stored. docs/guides/sdk.md has the table.
+ * of the call in flight, and how often its message is stored. docs/reference/sdk-behaviour.md has the table.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
