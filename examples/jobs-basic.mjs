@@ -11,4 +11,4 @@ for (let done = 0; done < 3; done++) {
   console.log(`${job.id}: ${job.body}`)
   await queue.delete(job)
 }
-await queue.stop()
+await queue.close()

@@ -1,13 +1,14 @@
 // Programs share the jobs in RingMQ's brokers, and each order is packed once. Needs a broker on 127.0.0.1:9092 (`npm
 // start`): `node jobs-broker.mjs`
-import { BrokerStorage, JobQueue, Task } from 'ringmq/jobs'
+import { RingMQ } from 'ringmq'
+import { Task } from 'ringmq/jobs'
 
 const brokers = process.env.RINGMQ_BROKER ?? '127.0.0.1:9092'
-const warehouse = await new JobQueue({ storage: new BrokerStorage({ brokers }) }).start()
-const shop = await new JobQueue({ storage: new BrokerStorage({ brokers }) }).start()
+const warehouse = new RingMQ({ brokers })
+const shop = new RingMQ({ brokers })
 
 const packed = Promise.withResolvers()
-const parcels = new Task(warehouse, {
+const parcels = new Task(warehouse.jobs(), {
   topic: 'parcels',
   handler: async ({ order, item }) => {
     console.log(`order ${order}: pack one ${item}`)
@@ -15,14 +16,15 @@ const parcels = new Task(warehouse, {
   }
 })
 
+const orders = new Task(shop.jobs(), { topic: 'parcels' })
 // Somebody has clicked twice: while the first job is there, the second one is not put.
 const [first, second] = await Promise.all(
-  [1, 2].map(() => shop.put('parcels', JSON.stringify({ order: 17, item: 'lamp' }), { uniqueId: 'order-17' }))
+  [1, 2].map(() => orders.put({ order: 17, item: 'lamp' }, { idempotencyKey: 'order-17' }))
 )
 console.log(first === second)
-await shop.put('parcels', JSON.stringify({ order: 18, item: 'book' }))
+await orders.put({ order: 18, item: 'book' })
 parcels.start()
 await packed.promise
 
-await warehouse.stop()
-await shop.stop()
+await warehouse.close()
+await shop.close()

@@ -19,8 +19,8 @@ const exporting = new Task(queue, {
   }
 })
 exporting.start()
-id = await exporting.put('pdf', { uniqueId: 'export-17', keep: '1h' })
+id = await exporting.put('pdf', { idempotencyKey: 'export-17', keep: '1h' })
 await started.promise
-await exporting.cancel({ uniqueId: 'export-17' })
+await exporting.cancel({ idempotencyKey: 'export-17' })
 console.log(`the export is ${(await exporting.status(id)).state}`)
-await queue.stop()
+await queue.close()

@@ -36,4 +36,4 @@ for (const id of ids) {
   console.log(state, result)
 }
 console.log(`at most ${most} photos of one tenant at once`)
-await queue.stop()
+await queue.close()

@@ -20,4 +20,4 @@ await queue.delete(lamp)
 console.log('lamp was paid')
 
 await cancelled
-await queue.stop()
+await queue.close()

@@ -3,7 +3,7 @@ import { JobQueue, SQLiteStorage } from 'ringmq/jobs'
 
 const before = await new JobQueue({ storage: new SQLiteStorage({ path: 'jobs.db' }) }).start()
 await before.putBatch([{ topic: 'images', body: 'cat.png' }, { topic: 'images', body: 'dog.png' }])
-await before.stop()
+await before.close()
 
 const after = await new JobQueue({ storage: new SQLiteStorage({ path: 'jobs.db' }) }).start()
 console.log('waiting:', (await after.stats('images')).ready)
@@ -11,4 +11,4 @@ for (let job; (job = await after.reserve('images', { timeout: 0 })) !== undefine
   console.log(`resize ${job.body}`)
   await after.delete(job)
 }
-await after.stop()
+await after.close()

@@ -12,5 +12,5 @@ const job = await waiting
 console.log(`pack ${job.body}`)
 await warehouse.delete(job)
 
-await shop.stop()
-await warehouse.stop()
+await shop.close()
+await warehouse.close()

@@ -29,4 +29,4 @@ isOnline = true
 console.log('online again')
 await queue.kickBuried('emails', 100)
 await sent
-await queue.stop()
+await queue.close()

@@ -38,7 +38,8 @@ export { RedisStorage } from './redis/storage.ts'
 export type { RedisStorageOptions } from './redis/storage.ts'
 export { SQLiteStorage } from './sqlite/storage.ts'
 export type { SQLiteStorageOptions } from './sqlite/storage.ts'
-export type { JobCounts, JobKey, JobState, JobStorage, NewJob, Outcome, SeenJob, StoredJob } from './storage/storage.ts'
+export type { JobCounts, JobStorage, NewJob, Outcome } from './storage/storage.ts'
+export type { JobInfo, JobKey, JobState, SeenJob, StoredJob } from './storage/stored-job.ts'
 export type {
   AddedJob,
   Cancellation,
@@ -56,6 +57,7 @@ export type {
   NewSchedule,
   ResultStorage,
   ScheduleStorage,
+  JobScheduleInfo,
   SeenSchedule,
   StatusState,
   StoredChild,

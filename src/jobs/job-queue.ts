@@ -11,6 +11,7 @@ import {
   checkedTopic,
   checkedTopics,
   checkOptions,
+  idempotencyKeyOf,
   type JobToPut,
   newJob,
   putOptionNames,
@@ -46,9 +47,9 @@ import type {
 } from './queue/queue-options.ts'
 import { searchAll } from './storage/search-step.ts'
 import { currentHandler, untilStopped } from './stopping.ts'
-import type { JobCounts, JobState, Outcome, SeenJob } from './storage/storage.ts'
+import type { JobCounts, JobState, Outcome, JobInfo } from './storage/storage.ts'
 import type { AddedJob, StoredSchedule } from './storage/storage-control.ts'
-import type { SeenSchedule } from './storage/storage-features.ts'
+import type { JobScheduleInfo } from './storage/storage-features.ts'
 import { withFeature } from './queue/support.ts'
 
 const cores = new WeakMap<JobQueue, QueueCore>()
@@ -104,14 +105,19 @@ export class JobQueue {
   }
 
   /**
-   * Stops the queue. No more jobs are reserved, and waiting calls of `reserve` return undefined. The stop waits until
+   * Closes the queue. No more jobs are reserved, and waiting calls of `reserve` return undefined. The call waits until
    * workers have finished their jobs and earlier calls have their responses; meanwhile, workers can still put jobs.
-   * When the timeout expires, the stop aborts {@link cut}, releases the jobs of handlers without using up an attempt,
+   * When the timeout expires, it aborts {@link abortSignal}, releases the jobs of handlers without using up an attempt,
    * and fails the remaining calls with `CLOSED`. Other unreleased jobs become ready again after their TTR.
    *
    * If several calls give timeouts, the earliest applies. Inside a handler of one of the queue's tasks, the call only
-   * begins the stop.
+   * begins to close the queue, because it would otherwise wait for itself.
    */
+  async close (options: StopOptions = {}): Promise<void> {
+    await this.stop(options)
+  }
+
+  /** @prefer close */
   async stop (options: StopOptions = {}): Promise<void> {
     checkOptions(options, ['timeout'])
     // The default of a later call, such as that of `await using`, must not shorten the stop.
@@ -123,7 +129,12 @@ export class JobQueue {
     await this.stop()
   }
 
-  /** Aborted when the timeout of a stop expires. Workers that still hold a job should release it at once. */
+  /** Aborted when the timeout of `close` expires. Workers that still hold a job should release it at once. */
+  get abortSignal (): AbortSignal {
+    return this.#core.cut
+  }
+
+  /** @prefer abortSignal */
   get cut (): AbortSignal {
     return this.#core.cut
   }
@@ -147,9 +158,9 @@ export class JobQueue {
   }
 
   /**
-   * Puts a job as {@link put} does, and also says whether it is new or its `uniqueId` was taken.
+   * Puts a job as {@link put} does, and also says whether it is new or its idempotency key was taken.
    *
-   * @example const { id, isNew } = await queue.add('invoices', '17', { uniqueId: 'order-17', keep: '1d' })
+   * @example const { id, isNew } = await queue.add('invoices', '17', { idempotencyKey: 'order-17', keep: '1d' })
    */
   async add (topic: string, body: string | Uint8Array, options: PutOptions = {}): Promise<AddedJob> {
     checkOptions(options, putOptionNames)
@@ -165,16 +176,14 @@ export class JobQueue {
    * @example await queue.putBatch([{ topic: 'emails', body: 'anna' }, { topic: 'emails', body: 'ben', priority: 1 }])
    */
   async putBatch (jobs: readonly JobToPut[]): Promise<number[]> {
-    if (!Array.isArray(jobs) || jobs.length > batchJobsMax) {
-      throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
-    }
+    checkBatch(jobs)
     for (const job of jobs) checkOptions(job, batchJobNames)
     return jobs.length === 0 ? [] : await this.#put(jobs)
   }
 
   /**
    * Puts a tree of jobs atomically. Each job runs after its children have finished, and can read their results with
-   * {@link children}. If the root's `uniqueId` is taken, nothing is put.
+   * {@link children}. If the root's idempotency key is taken, nothing is put.
    *
    * @returns the id of the root
    * @throws RingMQError  NOT_SUPPORTED
@@ -189,7 +198,7 @@ export class JobQueue {
     return await this.#core.put(jobs, jobs => storage.putFlow(jobs, onChildFailure))
   }
 
-  /** Puts a flow as {@link putFlow} does, and also says whether it is new or its `uniqueId` was taken. */
+  /** Puts a flow as {@link putFlow} does, and also says whether it is new or its idempotency key was taken. */
   async addFlow (flow: Flow): Promise<AddedJob> {
     const { jobs, onChildFailure } = newFlow(flow)
     const storage = withFeature(this.#core.storage, 'control')
@@ -244,16 +253,19 @@ export class JobQueue {
    * @returns false if the job has finished already, and nothing has changed
    * @throws RingMQError  NOT_FOUND, also for a job that has finished without `keep`; NOT_SUPPORTED
    *
-   * @example await queue.cancel({ topic: 'exports', uniqueId: 'export-17' })
+   * @example await queue.cancel({ topic: 'exports', idempotencyKey: 'export-17' })
    */
-  async cancel (job: number | UniqueJob): Promise<boolean> {
+  async cancel (
+    job: number | { readonly topic: string, readonly idempotencyKey: string } | UniqueJob
+  ): Promise<boolean> {
     const isUnique = typeof job === 'object' && job !== null
-    if (isUnique) checkOptions(job, ['topic', 'uniqueId'])
-    const id = isUnique ? await this.findId(job.topic, job.uniqueId) : checkedId(job)
+    if (isUnique) checkOptions(job, ['topic', 'idempotencyKey', 'uniqueId'])
+    const key = isUnique ? idempotencyKeyOf(job) : undefined
+    const id = isUnique ? await this.findId(job.topic, key!) : checkedId(job)
     const found = id === undefined ? 'unknown' : await this.#core.use('control', storage => storage.cancel(id))
     if (found === 'cancelled') this.#core.cancelled(id!)
     if (found !== 'unknown') return found === 'cancelled'
-    const name = isUnique ? `of ${shown(job.topic)} has the uniqueId ${shown(job.uniqueId)}` : `has the id ${job}`
+    const name = isUnique ? `of ${shown(job.topic)} has the idempotency key ${shown(key)}` : `has the id ${job}`
     throw new RingMQError('NOT_FOUND', `no job ${name}: it was never put, or it has ended and is no longer kept`)
   }
 
@@ -275,13 +287,9 @@ export class JobQueue {
    * @returns the jobs that were not deleted because their TTR had expired; usually none
    */
   async deleteBatch (jobs: readonly Job[]): Promise<Job[]> {
-    if (!Array.isArray(jobs) || jobs.length > batchJobsMax) {
-      throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
-    }
+    checkBatch(jobs)
     for (const job of jobs) checkJob(job)
-    const areDone = await this.#core.call(async () =>
-      await Promise.all(jobs.map(job => this.#core.store(job, deleted)))
-    )
+    const areDone = await this.#core.call(() => Promise.all(jobs.map(job => this.#core.store(job, deleted))))
     return jobs.filter((_, index) => areDone[index] === false)
   }
 
@@ -295,7 +303,7 @@ export class JobQueue {
   async release (job: Job, options: ReleaseOptions = {}): Promise<void> {
     checkOptions(options, ['priority', 'delay', 'postpone', 'error'])
     checkJob(job)
-    const { postpone = this.cut.aborted || this.#core.held.of(job)?.hasHandler === true } = options
+    const { postpone = this.#core.cut.aborted || this.#core.held.of(job)?.hasHandler === true } = options
     if (typeof postpone !== 'boolean') throw invalidArgument('postpone', postpone, 'true or false')
     const delayMs = checkedDuration('delay', options.delay, 0) ?? 0
     const priority = checkedPriority(options.priority)
@@ -347,7 +355,7 @@ export class JobQueue {
   }
 
   /** Returns a job without reserving it; undefined if there is none with this id. */
-  async peek (id: number): Promise<SeenJob | undefined> {
+  async peek (id: number): Promise<JobInfo | undefined> {
     currentHandler.getStore()?.awaits(id)
     return await this.#core.call(storage => findJob(storage, id))
   }
@@ -357,10 +365,10 @@ export class JobQueue {
    *
    * @throws RingMQError  NOT_SUPPORTED
    */
-  async findId (topic: string, uniqueId: string): Promise<number | undefined> {
+  async findId (topic: string, idempotencyKey: string): Promise<number | undefined> {
     checkedTopic(topic)
-    checkedText('uniqueId', uniqueId ?? null)
-    return await this.#core.use('control', storage => storage.findId(topic, uniqueId))
+    checkedText('idempotencyKey', idempotencyKey ?? null)
+    return await this.#core.use('control', storage => storage.findId(topic, idempotencyKey))
   }
 
   /**
@@ -371,7 +379,7 @@ export class JobQueue {
    *
    * @example const jobs = await queue.search('emails', 'anna@example.com', { state: 'buried' })
    */
-  async search (topic: string, text: string, options: SearchOptions = {}): Promise<SeenJob[]> {
+  async search (topic: string, text: string, options: SearchOptions = {}): Promise<JobInfo[]> {
     checkOptions(options, ['state', 'limit'])
     const { state, limit = 100 } = options
     checkedTopic(topic)
@@ -390,7 +398,7 @@ export class JobQueue {
    *
    * @example const job = await queue.peekNext('emails', 'buried')
    */
-  async peekNext (topic: string, state: JobState = 'ready'): Promise<SeenJob | undefined> {
+  async peekNext (topic: string, state: JobState = 'ready'): Promise<JobInfo | undefined> {
     return (await this.peekBatch(topic, state, 1))[0]
   }
 
@@ -400,7 +408,7 @@ export class JobQueue {
    *
    * @example for (const { id, lastError } of await queue.peekBatch('emails', 'buried', 100)) console.log(id, lastError)
    */
-  async peekBatch (topic: string, state: JobState | 'failed', count: number): Promise<SeenJob[]> {
+  async peekBatch (topic: string, state: JobState | 'failed', count: number): Promise<JobInfo[]> {
     checkedTopic(topic)
     checkedCount('count', count, returnedJobsMax)
     if (state !== 'failed' && !states.includes(state)) {
@@ -513,9 +521,9 @@ export class JobQueue {
   }
 
   /**
-   * Creates or replaces a schedule, which puts the job once at each tick. Every process may call it at its start: an
-   * unchanged timing keeps its next tick. Brokers tick by themselves, and other storages while a worker waits for a job
-   * of the topic or holds one. The name belongs to the job's topic. With `children`, each tick puts a flow.
+   * Creates or replaces a schedule, which puts the job once at each run. Every process may call it at its start: an
+   * unchanged timing keeps its next run. Brokers run schedules by themselves, and other storages while a worker waits
+   * for a job of the topic or holds one. The name belongs to the job's topic. With `children`, each run puts a flow.
    *
    * @throws RingMQError  NOT_SUPPORTED
    *
@@ -538,7 +546,7 @@ export class JobQueue {
   }
 
   /** Returns all schedules with their last and next runs, by name and topic. */
-  async listSchedules (): Promise<SeenSchedule[]> {
+  async listSchedules (): Promise<JobScheduleInfo[]> {
     const schedules = await this.#core.use('schedules', storage => storage.listSchedules())
     return schedules.sort((a, b) => (a.name === b.name ? a.topic < b.topic : a.name < b.name) ? -1 : 1)
   }
@@ -549,7 +557,7 @@ export class JobQueue {
   }
 
   /**
-   * Stops a schedule's ticks until it is resumed, even if it is set again.
+   * Stops a schedule's runs until it is resumed, even if it is set again.
    *
    * @throws RingMQError  NOT_FOUND
    */
@@ -557,13 +565,13 @@ export class JobQueue {
     await this.#setSchedulePaused(name, chosenTopic(name, options), true)
   }
 
-  /** Lets a schedule tick again from now on. @throws RingMQError  NOT_FOUND */
+  /** Lets a schedule run again from now on. @throws RingMQError  NOT_FOUND */
   async resumeSchedule (name: string, options: ScheduleChoice = {}): Promise<void> {
     await this.#setSchedulePaused(name, chosenTopic(name, options), false)
   }
 
   /**
-   * Puts a schedule's job now, even if the schedule is paused. Its next tick stays.
+   * Puts a schedule's job now, even if the schedule is paused. Its next run stays.
    *
    * @returns the id of the job
    * @throws RingMQError  NOT_FOUND
@@ -594,6 +602,11 @@ export class JobQueue {
 
 const noSchedule = (name: string, topic: string | undefined): RingMQError =>
   new RingMQError('NOT_FOUND', `no schedule ${topic === undefined ? '' : `of ${shown(topic)} `}is named ${shown(name)}`)
+
+function checkBatch (jobs: unknown): void {
+  if (Array.isArray(jobs) && jobs.length <= batchJobsMax) return
+  throw invalidArgument('jobs', jobs, `a list of at most ${batchJobsMax} jobs`)
+}
 
 function checkJob (job: Job): void {
   if (typeof job !== 'object' || job === null || typeof job.token !== 'string') {

@@ -36,7 +36,7 @@ await t.test('control of jobs', async t => {
       const [plain] = await running(1)
       t.equal(await task.cancel({ uniqueId: 'u' }), true)
       await until(() => isCancelled(plain!), 'a job without keep is cancelled')
-      await t.rejects(task.cancel({ uniqueId: 'u' }), { code: 'NOT_FOUND', message: /uniqueId "u"/ })
+      await t.rejects(task.cancel({ uniqueId: 'u' }), { code: 'NOT_FOUND', message: /idempotency key "u"/ })
       await t.rejects(task.cancel(plain!.job.id), { code: 'NOT_FOUND' })
       await t.rejects(plain!.children(), { code: 'NOT_RESERVED' }, 'it does not seem to have no children')
 

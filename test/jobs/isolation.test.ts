@@ -1,11 +1,11 @@
-/** The limits of isolating a suspect. What tasks do with it is in task.test.ts. */
+/** The limits of isolating a stalled job. What tasks do with it is in task.test.ts. */
 import t from 'tap'
 import { Isolation } from '../../src/jobs/tasks/isolation.ts'
 import { VirtualClock } from './virtual-clock.ts'
 
 const never = new AbortController().signal
 
-t.test('neither a long neighbour nor a long suspect stalls the process for ever', async t => {
+t.test('neither a long neighbour nor a long stalled job stalls the process for ever', async t => {
   const isolation = new Isolation(1, new VirtualClock())
   isolation.enter()
   const worker = isolation.enter()
@@ -18,10 +18,10 @@ t.test('neither a long neighbour nor a long suspect stalls the process for ever'
   t.strictSame([isolation.closed.aborted, isRunning], [true, false])
   await isolation.opened(never)
   t.strictSame([isolation.closed.aborted, isRunning], [false, true])
-  t.equal(isolation.admitsSuspect, false, 'only suspects must still wait')
+  t.equal(isolation.admitsStalled, false, 'only stalled jobs must still wait')
   end()
   await running
-  t.equal(isolation.admitsSuspect, true)
+  t.equal(isolation.admitsStalled, true)
 })
 
 t.test('a stop ends the waits', async t => {
@@ -35,7 +35,7 @@ t.test('a stop ends the waits', async t => {
   t.equal(isolation.closed.aborted, false)
 })
 
-t.test('a neighbour that has outlasted the wait of one suspect does not hold up the next', async t => {
+t.test('a neighbour that has outlasted the wait of one stalled job does not hold up the next', async t => {
   const isolation = new Isolation(1, new VirtualClock())
   isolation.enter()
   const worker = isolation.enter()
@@ -48,17 +48,17 @@ t.test('a neighbour that has outlasted the wait of one suspect does not hold up 
   await running
 })
 
-t.test('after suspects have held the other jobs back for a whole phase, those get as much time', async t => {
+t.test('after stalled jobs have held the other jobs back for a whole phase, those get as much time', async t => {
   const clock = new VirtualClock()
   const isolation = new Isolation(60_000, clock)
   const worker = isolation.enter()
-  let suspects = 0
-  for (; isolation.admitsSuspect && suspects < 100; suspects++) {
+  let runs = 0
+  for (; isolation.admitsStalled && runs < 100; runs++) {
     await isolation.alone(worker, never, async () => clock.advance(5000))
   }
-  t.equal(suspects, 12)
+  t.equal(runs, 12)
   clock.advance(59_999)
-  t.strictSame([isolation.closed.aborted, isolation.admitsSuspect], [false, false])
+  t.strictSame([isolation.closed.aborted, isolation.admitsStalled], [false, false])
   clock.advance(1)
-  t.equal(isolation.admitsSuspect, true)
+  t.equal(isolation.admitsStalled, true)
 })

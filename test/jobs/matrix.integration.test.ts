@@ -1,6 +1,6 @@
 /**
  * Tests the work in flight of a JobQueue and of a Task, for every storage and every event. The table is in
- * docs/guides/job-library.md. The cells of one row run concurrently, on real servers and sockets.
+ * docs/reference/jobs.md. The cells of one row run concurrently, on real servers and sockets.
  */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -218,12 +218,12 @@ const rows: Record<string, Row> = {
   'timeout of a stop': {
     queue: async (t, cell) => {
       const [job, released] = [await cell.reserve(), await cell.reserve()]
-      cell.queue.cut.addEventListener('abort', () => {
+      cell.queue.abortSignal.addEventListener('abort', () => {
         cell.queue.release(released).catch(() => {})
       })
-      const early = sleep(200).then(() => cell.queue.cut.aborted)
+      const early = sleep(200).then(() => cell.queue.abortSignal.aborted)
       await cell.queue.stop({ timeout: 300 })
-      t.strictSame([await early, cell.queue.cut.aborted], [false, true])
+      t.strictSame([await early, cell.queue.abortSignal.aborted], [false, true])
       t.match(await cell.find(job.id), { state: 'reserved' }, 'its worker may be another process')
       await t.rejects(cell.queue.delete(job), { code: 'CLOSED' })
       await cell.until(released.id, 'ready')

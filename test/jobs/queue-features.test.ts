@@ -318,7 +318,7 @@ t.test('invalid arguments are named, and nothing is stored', async t => {
     ...flows.map(([flow, message]): [() => Promise<unknown>, RegExp] => [() => queue.putFlow(flow), message]),
     [() => queue.put('a', '', { keep: '8d' }), /keep.*7d/],
     [() => queue.put('a', '', { delay: '30' as never }), /a text needs a unit, such as '30s'/],
-    [() => queue.put('a', '', { jobId: 'x' } as never), /jobId; .* uniqueId$/],
+    [() => queue.put('a', '', { jobId: 'x' } as never), /jobId; .* idempotencyKey$/],
     [() => queue.put('a', '', { lifo: true } as never), /lifo; the options are priority, delay/],
     [() => queue.setLimits('a', { max: 5, duration: 1000 } as never), /max; .*rate and per$/],
     [() => queue.setSchedule('s', job, { pattern: '@daily' } as never), /pattern; use cron$/],

@@ -262,13 +262,19 @@ t.test('the types of results and progress say what arrives', async t => {
 
 t.test('wrong arguments of the control calls name their cause', async t => {
   await using queue = await new JobQueue().start()
+  const keyed = { topic: 'a', body: '', idempotencyKey: 'k' }
   const calls: Array<[() => Promise<unknown>, RegExp]> = [
     [() => queue.put('a', '', { uniqueId: 'u', debounceId: 'd' }), /choose one/],
     [() => queue.put('a', '', { debounceId: '' }), /debounceId/],
     [() => queue.put('a', '', { keepFailed: 0 }), /keepFailed/],
     [() => queue.putFlow({ topic: 'a', body: '', debounceId: 'd' } as never), /debounceId/],
     [() => queue.cancel('17' as never), /id: "17"/],
-    [() => queue.cancel({ topic: 'a' } as never), /uniqueId/],
+    [() => queue.cancel({ topic: 'a' } as never), /idempotencyKey/],
+    [() => queue.put('a', '', { idempotencyKey: '' }), /^idempotencyKey/],
+    [() => queue.put('a', '', { idempotencyKey: 'k', uniqueId: 'u' }), /only one/],
+    [() => queue.put('a', '', { idempotencyKey: 'k', debounceId: 'd' }), /choose one/],
+    [() => queue.putFlow({ topic: 'a', body: '', children: [keyed] }), /root/],
+    [() => queue.setSchedule('s', keyed, { every: '1h' }), /no option idempotencyKey/],
     [() => queue.search('a', ''), /text/],
     [() => queue.pause(''), /topic/]
   ]
@@ -287,4 +293,45 @@ t.test('a subclass may have its own topic, and results takes only tasks', async 
   for (const task of [child, parent]) task.start()
   const id = await parent.putFlow(undefined, { keep, children: [child.child()] })
   t.strictSame(await parent.waitFor(id), { state: 'done', result: [7] })
+})
+
+t.test('idempotencyKey and uniqueId name the same key', async t => {
+  await using queue = await new JobQueue().start()
+  const task = new Task(queue, { topic: 'a' })
+  const id = await task.put(1, { uniqueId: 'k' })
+  t.strictSame(await task.add(2, { idempotencyKey: 'k' }), { id, isNew: false })
+  t.equal(await task.putFlow(3, { idempotencyKey: 'k', children: [task.child(4)] }), id)
+  t.strictSame(await queue.putBatch([{ topic: 'a', body: '5', idempotencyKey: 'k' }]), [id])
+  t.equal(await task.cancel({ idempotencyKey: 'k' }), true)
+  t.equal(await queue.findId('a', 'k'), undefined)
+})
+
+t.test('close interrupts the work of a task, and of a queue, at its timeout', async t => {
+  const queue = await new JobQueue().start()
+  const running = Promise.withResolvers<void>()
+  const handler = async (_: void, { signal }: TaskRun): Promise<void> => {
+    running.resolve()
+    await once(signal, 'abort')
+  }
+  const task = new Task(queue, { topic: 'a', handler, onError })
+  const id = await task.put()
+  task.start()
+  await running.promise
+  await task.close({ timeout: 0 })
+  t.match(await queue.reserve('a'), { id, attempts: 1 })
+  t.equal(queue.abortSignal.aborted, false)
+  await queue.close({ timeout: 0 })
+  t.equal(queue.abortSignal.aborted, true)
+  await t.rejects(task.put(), { code: 'CLOSED' })
+})
+
+t.test('a subclass may have its own close, which calls stop', async t => {
+  class Queue extends JobQueue {
+    override async close (): Promise<void> {
+      await this.stop()
+    }
+  }
+  const queue = await new Queue().start()
+  await queue.close()
+  await t.rejects(queue.put('a', ''), { code: 'CLOSED' })
 })

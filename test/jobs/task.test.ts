@@ -123,7 +123,7 @@ t.test('a touch that fails is repeated while the job is reserved', async t => {
   t.strictSame([errors, await queue.allStats()], [[], new Map()])
 })
 
-t.test('a suspect waits for the claims that are in flight when it arrives', async t => {
+t.test('a stalled job waits for the claims that are in flight when it arrives', async t => {
   const clock = new VirtualClock()
   await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
   await queue.put('a', '')
@@ -475,7 +475,7 @@ t.test('crashes have a budget of their own', async t => {
   await queue.stop()
 })
 
-t.test('while a suspect runs, its process holds no other job of any task or queue', async t => {
+t.test('while a stalled job runs, its process holds no other job of any task or queue', async t => {
   const clock = new VirtualClock()
   await using queue = await new JobQueue({ storage: new MemoryStorage({ clock }) }).start()
   await using other = await new JobQueue().start()
@@ -483,25 +483,25 @@ t.test('while a suspect runs, its process holds no other job of any task or queu
   await crash(queue, clock, 'a', 3)
   for (const place of [queue, other]) await place.putBatch(Array.from({ length: 12 }, () => ({ topic: 'a', body: '' })))
   const reserved = async (): Promise<number> => (await queue.stats('a')).reserved + (await other.stats('a')).reserved
-  const seen = { bySuspects: [] as number[], byOthers: [] as number[], attempts: new Set<number>() }
+  const seen = { byStalled: [] as number[], byOthers: [] as number[], attempts: new Set<number>() }
   for (const place of [other, queue]) {
     new Task<void>(place, {
       topic: 'a',
       concurrency: 5,
       handler: async (_, { job }) => {
         for (let turn = 0; turn < 3; turn++) await nextTurn()
-        seen[job.crashes === 1 ? 'bySuspects' : 'byOthers'].push(await reserved())
+        seen[job.crashes === 1 ? 'byStalled' : 'byOthers'].push(await reserved())
         seen.attempts.add(job.attempts - job.crashes!)
       }
     }).start()
   }
   await until(async () => (await queue.allStats()).size + (await other.allStats()).size === 0)
-  t.strictSame(seen.bySuspects, [1, 1, 1])
+  t.strictSame(seen.byStalled, [1, 1, 1])
   t.ok(seen.byOthers.some(count => count > 1), 'the others run side by side')
   t.strictSame(seen.attempts, new Set([1]), 'making room costs no attempt')
 })
 
-t.test('a handler that hangs beyond its timeout has failed, and its job is no suspect', async t => {
+t.test('a handler that hangs beyond its timeout has failed, and its job has not stalled', async t => {
   const storage = new MemoryStorage({ clock: new VirtualClock() })
   await using queue = await new JobQueue({ storage }).start()
   const handler = async (): Promise<void> => await new Promise(() => {})

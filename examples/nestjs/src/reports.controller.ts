@@ -25,8 +25,8 @@ export class ReportsController {
 
   @Post()
   @HttpCode(202)
-  async order (@Body('pages', ParseIntPipe) pages: number, @Headers('idempotency-key') uniqueId?: string) {
-    return await this.reports.add({ pages }, { uniqueId, keep: '1h' }).catch(throwAsHttp)
+  async order (@Body('pages', ParseIntPipe) pages: number, @Headers('idempotency-key') idempotencyKey?: string) {
+    return await this.reports.add({ pages }, { idempotencyKey, keep: '1h' }).catch(throwAsHttp)
   }
 
   @Get(':id')

@@ -29,7 +29,7 @@ export class ReportsWorker implements OnApplicationBootstrap, OnModuleDestroy {
 
   // Nest calls this hook first, so a running handler can still use the client while it finishes.
   async onModuleDestroy () {
-    await this.reports.stop({ timeout: '25s' })
+    await this.reports.close({ timeout: '25s' })
   }
 
   // This stands for slow work. A cancellation aborts the signal, which ends it at once.

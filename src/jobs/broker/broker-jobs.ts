@@ -3,10 +3,10 @@ import { bufferOf } from '../../base/buffers.ts'
 import { jobBounds } from '../../domain/job-bounds.ts'
 import { tickOfRunKey } from '../../base/timing/timing.ts'
 import { invalidArgument } from '../../client/errors/error.ts'
-import type { ClaimedJob, SeenJob as JobSeen, TubeCounts, TubeLimits } from '../../client/jobs/job-client.ts'
+import type { ClaimedJob, SeenJob, TubeCounts, TubeLimits } from '../../client/jobs/job-client.ts'
 import type { JobStatus } from '../../client/jobs/job-status.ts'
 import type { StoredChild, StoredLimits, StoredStatus } from '../storage/storage-features.ts'
-import { type JobCounts, type SeenJob, seenState, type StoredJob } from '../storage/storage.ts'
+import { type JobCounts, type JobInfo, seenState, type StoredJob } from '../storage/storage.ts'
 
 export function tubeOf (topic: string): string {
   if (Buffer.byteLength(topic) <= jobBounds.tubeBytesMax) return topic
@@ -28,7 +28,7 @@ export function stored (
 }
 
 /** Returns no job for one that is done, because a storage shows only the status of such a job. */
-export function seen (job: JobSeen): SeenJob[] {
+export function seen (job: SeenJob): JobInfo[] {
   const { state, remainingMs, lastError, stack, parent } = job
   if (state === 'done') return []
   return [{

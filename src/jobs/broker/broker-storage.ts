@@ -1,5 +1,5 @@
 /**
- * Stores jobs in a cluster of brokers, where beanstalkd clients see the same jobs (docs/guides/jobs.md). The brokers
+ * Stores jobs in a cluster of brokers, where beanstalkd clients see the same jobs (docs/reference/jobs.md). The brokers
  * track delays and TTRs, and respond to a waiting worker as soon as a job is ready.
  */
 import { clusterAt, type RingMQOptions } from '../../client/cluster/cluster-options.ts'
@@ -18,7 +18,7 @@ import type {
   ChildFailurePolicy,
   NewFlowJob,
   NewSchedule,
-  SeenSchedule,
+  JobScheduleInfo,
   StoredChild,
   StoredLimits,
   StoredStatus
@@ -30,7 +30,7 @@ import type {
   JobStorage,
   NewJob,
   Outcome,
-  SeenJob,
+  JobInfo,
   StoredJob
 } from '../storage/storage.ts'
 import { TurnBatch } from '../queue/turn-batch.ts'
@@ -190,12 +190,12 @@ export class BrokerStorage implements JobStorage {
     return Infinity
   }
 
-  async find (id: number): Promise<SeenJob | undefined> {
+  async find (id: number): Promise<JobInfo | undefined> {
     const job = await this.#request(async client => await client.find(id))
     return job && seen(job)[0]
   }
 
-  async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
+  async first (topic: string, state: JobState, count: number): Promise<JobInfo[]> {
     return (await this.#request(async client => await client.first(tubeOf(topic), state, count))).flatMap(seen)
   }
 
@@ -264,7 +264,7 @@ export class BrokerStorage implements JobStorage {
     return tube !== undefined && tube.pauseLeftMs > 0
   }
 
-  async failed (topic: string, count: number): Promise<SeenJob[]> {
+  async failed (topic: string, count: number): Promise<JobInfo[]> {
     return (await this.#request(async client => await client.first(tubeOf(topic), 'failed', count))).flatMap(seen)
   }
 
@@ -292,7 +292,7 @@ export class BrokerStorage implements JobStorage {
     return await this.#request(async client => await client.schedules.delete(name, topic))
   }
 
-  async listSchedules (): Promise<SeenSchedule[]> {
+  async listSchedules (): Promise<JobScheduleInfo[]> {
     return (await this.#request(async client => await client.schedules.list())).map(listedSchedule)
   }
 

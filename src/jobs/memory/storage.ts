@@ -32,7 +32,7 @@ import {
   type JobStorage,
   type NewJob,
   type Outcome,
-  type SeenJob,
+  type JobInfo,
   seenState,
   type StoredJob,
   sweepJobsMax
@@ -42,7 +42,7 @@ import type {
   ChildFailurePolicy,
   NewFlowJob,
   NewSchedule,
-  SeenSchedule,
+  JobScheduleInfo,
   StoredChild,
   StoredLimits,
   StoredStatus
@@ -149,13 +149,13 @@ export class MemoryStorage implements JobStorage {
     return Math.max(0, waitMs)
   }
 
-  async find (id: number): Promise<SeenJob | undefined> {
+  async find (id: number): Promise<JobInfo | undefined> {
     this.#jobs.removeExpired()
     const row = this.#jobs.row(id)
     return row === undefined || isFinished(row.state) ? undefined : this.#seen(row, row.state)
   }
 
-  async first (name: string, state: JobState, count: number): Promise<SeenJob[]> {
+  async first (name: string, state: JobState, count: number): Promise<JobInfo[]> {
     return this.#jobs.topics.get(name)?.first(state, count).map(row => this.#seen(row, state)) ?? []
   }
 
@@ -204,7 +204,7 @@ export class MemoryStorage implements JobStorage {
     return this.#paused.has(topic)
   }
 
-  async failed (topic: string, count: number): Promise<SeenJob[]> {
+  async failed (topic: string, count: number): Promise<JobInfo[]> {
     return Array.from(
       this.#jobs.topics.get(topic)?.failed.values().take(count) ?? [],
       row => this.#seen(row, 'blocked')
@@ -252,7 +252,7 @@ export class MemoryStorage implements JobStorage {
     return this.#schedules?.trigger(name, topic)
   }
 
-  async listSchedules (): Promise<SeenSchedule[]> {
+  async listSchedules (): Promise<JobScheduleInfo[]> {
     return this.#schedules?.list() ?? []
   }
 
@@ -320,7 +320,7 @@ export class MemoryStorage implements JobStorage {
     return row.token === token && (token === undefined || row.rank > this.#clock.monotonicMs())
   }
 
-  #seen (row: Row, state: JobState | 'blocked'): SeenJob {
+  #seen (row: Row, state: JobState | 'blocked'): JobInfo {
     const isTimed = state === 'delayed' || state === 'reserved'
     const { lastError = '', stack = '', parent = 0 } = row.extras ?? {}
     return {

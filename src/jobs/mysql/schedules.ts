@@ -22,7 +22,7 @@ import {
 } from '../schedules/schedule.ts'
 import { runOf, sweepStepsMax, Ticking } from '../schedules/ticking.ts'
 import type { StoredSchedule } from '../storage/storage-control.ts'
-import type { NewSchedule, SeenSchedule } from '../storage/storage-features.ts'
+import type { NewSchedule, JobScheduleInfo } from '../storage/storage-features.ts'
 import type { Row, Session, Value } from './connection.ts'
 import type { MySQLDatabase } from './database.ts'
 import type { MySQLFlows } from './flows.ts'
@@ -99,7 +99,7 @@ export class MySQLSchedules {
     return await this.#withChosen(name, topic, async (session, ...found) => await this.#remove(session, found)) ?? false
   }
 
-  async list (): Promise<SeenSchedule[]> {
+  async list (): Promise<JobScheduleInfo[]> {
     if (!await this.#tables.checkUpgraded()) return []
     const rows = await this.#database.rows(`SELECT ${columns} FROM ${this.#tables.schedules}`)
     return rows.map(readOf).map(schedule => seenSchedule(schedule, schedule.nowMs))

@@ -31,7 +31,7 @@ import type {
   ChildFailurePolicy,
   NewFlowJob,
   NewSchedule,
-  SeenSchedule,
+  JobScheduleInfo,
   StoredChild,
   StoredStatus
 } from '../storage/storage-features.ts'
@@ -42,7 +42,7 @@ import type {
   JobStorage,
   NewJob,
   Outcome,
-  SeenJob,
+  JobInfo,
   StoredJob
 } from '../storage/storage.ts'
 import { SuccessorWatch } from '../storage/successor-watch.ts'
@@ -214,11 +214,11 @@ export class MySQLStorage implements JobStorage {
       .catch(error => this.#schedules.ticking.failed(error))
   }
 
-  async find (id: number): Promise<SeenJob | undefined> {
+  async find (id: number): Promise<JobInfo | undefined> {
     return (await this.#rounds.run('read', async () => await this.#views.byIds([id])))[0]
   }
 
-  async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
+  async first (topic: string, state: JobState, count: number): Promise<JobInfo[]> {
     return await this.#rounds.run('read', async () => await this.#views.first(topic, state, count))
   }
 
@@ -258,7 +258,7 @@ export class MySQLStorage implements JobStorage {
     return await this.#rounds.run('read', async () => await this.#pauses.has(topic))
   }
 
-  async failed (topic: string, count: number): Promise<SeenJob[]> {
+  async failed (topic: string, count: number): Promise<JobInfo[]> {
     return await this.#rounds.run('read', async () => {
       if (!await this.#tables.checkUpgraded()) return []
       return await this.#views.byQuery(this.#statuses.failedIds, [Buffer.from(topic), count])
@@ -293,7 +293,7 @@ export class MySQLStorage implements JobStorage {
     return await this.#rounds.run('alone', async () => await this.#schedules.trigger(name, topic))
   }
 
-  async listSchedules (): Promise<SeenSchedule[]> {
+  async listSchedules (): Promise<JobScheduleInfo[]> {
     return await this.#rounds.run('read', async () => await this.#schedules.list())
   }
 

@@ -7,7 +7,7 @@ import { stackOf } from './stacks.ts'
 import { type MySQLTables, now } from './tables.ts'
 import { matching } from '../storage/search-step.ts'
 import type { JobSearch, SearchPage } from '../storage/storage-control.ts'
-import { type JobState, type SeenJob, seenState, type StoredJob } from '../storage/storage.ts'
+import { type JobState, type JobInfo, seenState, type StoredJob } from '../storage/storage.ts'
 
 /** The server reads a body to measure it, so a search measures few at a time. */
 const measuredJobsMax = 50
@@ -21,16 +21,16 @@ export class MySQLViews {
     this.#tables = tables
   }
 
-  async byIds (ids: readonly number[]): Promise<SeenJob[]> {
+  async byIds (ids: readonly number[]): Promise<JobInfo[]> {
     return ids.length === 0 ? [] : await this.#see('WHERE id IN (?)', [ids])
   }
 
   /** Returns the jobs whose ids a query finds, by id. They are sorted here: MySQL would need memory for the bodies. */
-  async byQuery (query: string, values: readonly Value[]): Promise<SeenJob[]> {
+  async byQuery (query: string, values: readonly Value[]): Promise<JobInfo[]> {
     return (await this.#see(`JOIN (${query}) AS chosen USING (id)`, values)).sort((a, b) => a.id - b.id)
   }
 
-  async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
+  async first (topic: string, state: JobState, count: number): Promise<JobInfo[]> {
     const inState = `FORCE INDEX (in_order) WHERE topic = ? AND state = '${state}'`
     const values = [Buffer.from(topic), count]
     if (state !== 'buried') return await this.#see(`${inState} ORDER BY sort_key, id LIMIT ?`, values)
@@ -69,7 +69,7 @@ export class MySQLViews {
     return ids
   }
 
-  async #see (choice: string, values: readonly Value[]): Promise<SeenJob[]> {
+  async #see (choice: string, values: readonly Value[]): Promise<JobInfo[]> {
     const { jobs, flows } = this.#tables
     const read = async (parent: string): Promise<Row[]> =>
       await this.#database.rows(`SELECT *, ${now} AS now_ms, ${parent} AS parent FROM ${jobs} AS job ${choice}`, values)
@@ -97,7 +97,7 @@ export function storedJob (row: Row): StoredJob {
   }
 }
 
-function seenJob (row: Row): SeenJob {
+function seenJob (row: Row): JobInfo {
   const state = row['state'] as JobState | 'blocked'
   const waitsForTime = state === 'delayed' || state === 'reserved'
   const stack = stackOf(row)

@@ -23,6 +23,8 @@ export interface PutOptions {
    * An idempotency key of up to 255 bytes. While the topic has a job with this key, in any state, `put` stores no new
    * job and returns the id of the existing one.
    */
+  readonly idempotencyKey?: string | undefined
+  /** @prefer idempotencyKey */
   readonly uniqueId?: string | undefined
   /**
    * A fairness key of up to 200 bytes, such as a tenant. Among jobs of equal priority, the key with the fewest running
@@ -31,7 +33,7 @@ export interface PutOptions {
   readonly key?: string | undefined
   /**
    * How long the job's result is kept for `waitFor`, at most seven days. By default a completed job is forgotten at
-   * once. The `uniqueId` stays taken for as long as the result is kept, unless the job is cancelled.
+   * once. The idempotency key stays taken for as long as the result is kept, unless the job is cancelled.
    */
   readonly keep?: Duration | undefined
   /**
@@ -50,14 +52,13 @@ export const putOptionNames = [
   'priority',
   'delay',
   'ttr',
+  'idempotencyKey',
   'uniqueId',
   'key',
   'keep',
   'keepFailed',
   'debounceId'
-] as const satisfies ReadonlyArray<
-  keyof PutOptions
->
+] as const satisfies ReadonlyArray<keyof PutOptions>
 
 /** A job for `queue.putBatch`. */
 export interface JobToPut extends PutOptions {
@@ -72,21 +73,29 @@ const topicLengthMax = 200
 const uniqueIdBytesMax = 255
 /** For the options of BullMQ and of the command line. */
 const advice = new Map([
-  ['jobId', 'the idempotency key of a job is its uniqueId'],
-  ['ownId', 'the idempotency key of a job is its uniqueId'],
+  ['jobId', 'to give a job a name of your own, use idempotencyKey'],
+  ['ownId', 'to give a job a name of your own, use idempotencyKey'],
   ['tube', 'the library calls a tube a topic'],
   ['attempts', 'a Task takes retries, and setLimits takes attemptsMax'],
   ['removeOnComplete', 'a completed job is removed unless it was put with keep'],
   ['removeOnFail', 'keepFailed says how long a buried job stays'],
   ['debounce', 'debounceId with a delay keeps the last put'],
-  ['deduplication', 'uniqueId keeps the first put, and debounceId the last'],
+  ['deduplication', 'idempotencyKey keeps the first put, and debounceId the last'],
   ['limiter', 'setLimits takes rate and per'],
   ['max', 'setLimits takes rate and per'],
   ['duration', 'setLimits takes rate and per']
 ])
 
+export const rejection = (problem: string): RingMQError => new RingMQError('INVALID_ARGUMENT', problem)
+
+export function idempotencyKeyOf ({ idempotencyKey, uniqueId }: PutOptions): string | undefined {
+  if (idempotencyKey === undefined) return checkedText('uniqueId', uniqueId)
+  if (uniqueId === undefined) return checkedText('idempotencyKey', idempotencyKey)
+  throw rejection('uniqueId is another name for idempotencyKey: give only one of them')
+}
+
 export function newJob (given: JobToPut): NewJob {
-  const { topic, body, priority, delay, ttr, uniqueId, key, keep, keepFailed, debounceId } = given
+  const { topic, body, priority, delay, ttr, key, keep, keepFailed, debounceId } = given
   const bytes = checkedBuffer('body', body)
   if (bytes.length > jobBounds.bodyBytesMax) {
     throw invalidArgument('body', `${bytes.length} bytes`, `at most ${jobBounds.bodyBytesMax} bytes`)
@@ -98,14 +107,11 @@ export function newJob (given: JobToPut): NewJob {
     priority: checkedPriority(priority) ?? jobDefaults.priority,
     delayMs: checkedDuration('delay', delay, 0) ?? 0,
     ttrMs: checkedDuration('ttr', ttr, 1) ?? jobDefaults.ttrMs,
-    uniqueId: checkedText('uniqueId', uniqueId)
+    uniqueId: idempotencyKeyOf(given)
   }
   if (key === undefined && keep === undefined && keepFailed === undefined && debounceId === undefined) return job
-  if (debounceId !== undefined && uniqueId !== undefined) {
-    throw new RingMQError(
-      'INVALID_ARGUMENT',
-      'uniqueId keeps the first put and debounceId the last: choose one of them'
-    )
+  if (debounceId !== undefined && job.uniqueId !== undefined) {
+    throw rejection('idempotencyKey keeps the first put and debounceId the last: choose one of them')
   }
   return {
     ...job,
@@ -180,7 +186,7 @@ export function checkedDuration (name: string, duration: Duration | undefined, m
 /** Digits in a text usually come from a `Retry-After` header, in seconds, so the error must not suggest a number. */
 function invalidDuration (name: string, duration: unknown, range: string): RingMQError {
   return typeof duration === 'string' && /^\d{1,10}$/.test(duration)
-    ? new RingMQError('INVALID_ARGUMENT', `${name}: a text needs a unit, such as '${duration}s' for seconds`)
+    ? rejection(`${name}: a text needs a unit, such as '${duration}s' for seconds`)
     : invalidArgument(name, duration, `${allowedDuration}, ${range}`)
 }
 

@@ -4,14 +4,14 @@ import { checkedId } from './arguments.ts'
 import type { Job } from '../job.ts'
 import { QueueCore } from './queue-core.ts'
 import { currentHandler } from '../stopping.ts'
-import type { JobStorage, Outcome, SeenJob } from '../storage/storage.ts'
+import type { JobStorage, Outcome, JobInfo } from '../storage/storage.ts'
 import type { StoredChild } from '../storage/storage-features.ts'
 
 const deleted: Outcome = { to: 'deleted' }
 const unreserved = 'delayed or ready or buried'
 
 /** Returns the job in its present state, which may take a sweep. */
-export async function findJob (storage: JobStorage, id: number): Promise<SeenJob | undefined> {
+export async function findJob (storage: JobStorage, id: number): Promise<JobInfo | undefined> {
   const job = await storage.find(checkedId(id))
   if (job === undefined || job.state === 'ready' || job.state === 'buried' || job.remainingMs > 0) return job
   await storage.sweep([job.topic])
@@ -54,14 +54,14 @@ export async function kickById (core: QueueCore, id: number): Promise<void> {
   throw job?.isBlocked === true ? await blocked(core.storage, id) : wrongState(id, job, 'buried or delayed')
 }
 
-async function move (core: QueueCore, job: SeenJob | undefined, outcome: Outcome): Promise<boolean> {
+async function move (core: QueueCore, job: JobInfo | undefined, outcome: Outcome): Promise<boolean> {
   if (job === undefined || job.state === 'reserved' || !await core.storage.finish(job, undefined, outcome)) return false
   core.changed(job.id)
   return true
 }
 
 /** @param states  the states in which the call would have moved the job */
-function wrongState (id: number, job: SeenJob | undefined, states: string): RingMQError {
+function wrongState (id: number, job: JobInfo | undefined, states: string): RingMQError {
   const message = job?.state === 'reserved'
     ? `job ${id} is reserved: only its worker can finish it, with the job that reserve returned instead of the id`
     : `no job with the id ${id} is ${states}`

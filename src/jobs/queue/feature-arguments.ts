@@ -14,6 +14,7 @@ import {
   type JobToPut,
   newJob,
   putOptionNames,
+  rejection,
   warnIfSeconds
 } from './arguments.ts'
 import type { ScheduleChoice } from './queue-options.ts'
@@ -22,13 +23,13 @@ import type { ChildFailurePolicy, NewFlowJob, NewSchedule, StoredLimits } from '
 import { withFeature } from './support.ts'
 
 /** A job of a flow below its root. */
-export interface FlowChild extends Omit<JobToPut, 'uniqueId' | 'debounceId'> {
+export interface FlowChild extends Omit<JobToPut, 'idempotencyKey' | 'uniqueId' | 'debounceId'> {
   /** The jobs that must finish before this one runs; at most 1,000. */
   readonly children?: readonly FlowChild[] | undefined
 }
 
 /** A tree of jobs for `queue.putFlow`: at most 10,000 jobs, 24 MiB and 100 levels. */
-export interface Flow extends FlowChild, Pick<JobToPut, 'uniqueId'> {
+export interface Flow extends FlowChild, Pick<JobToPut, 'idempotencyKey' | 'uniqueId'> {
   /**
    * The effect of burying a job below the root. With `'fail'`, the default, its ancestors wait and count as
    * failed until it is kicked. With `'run'`, it has failed for good, and its parent runs without its result.
@@ -36,8 +37,8 @@ export interface Flow extends FlowChild, Pick<JobToPut, 'uniqueId'> {
   readonly onChildFailure?: ChildFailurePolicy | undefined
 }
 
-/** The job or flow that a schedule puts at each tick. */
-export interface ScheduledJob extends Omit<Flow, 'delay' | 'uniqueId'> {}
+/** The job or flow that a schedule puts at each run. */
+export interface ScheduledJob extends Omit<Flow, 'delay' | 'idempotencyKey' | 'uniqueId'> {}
 
 /** The limits of a topic, for all its workers together. An omitted limit does not apply. */
 export interface Limits {
@@ -57,10 +58,8 @@ export interface Limits {
 
 const childNames = ['topic', 'body', ...putOptionNames.filter(name => name !== 'debounceId'), 'children']
 const rootNames = [...childNames, 'onChildFailure']
-const scheduledNames = rootNames.filter(name => name !== 'delay' && name !== 'uniqueId')
+const scheduledNames = rootNames.filter(name => !['delay', 'idempotencyKey', 'uniqueId'].includes(name))
 const limitNames = ['concurrency', 'keyConcurrency', 'rate', 'burst', 'attemptsMax'] as const
-
-const rejection = (problem: string): RingMQError => new RingMQError('INVALID_ARGUMENT', problem)
 
 /** Returns the jobs with children before their parents. */
 export function newFlow (flow: Flow): { jobs: NewFlowJob[], onChildFailure: ChildFailurePolicy } {

@@ -37,13 +37,13 @@ export interface TouchOptions {
   readonly progress?: string | Uint8Array | undefined
 }
 
-/** Options of `queue.stop` and `task.stop`. */
+/** Options of `queue.close` and `task.close`. */
 export interface StopOptions {
   /** How long workers may take to finish their jobs. The default is `'10s'` for a queue, and no limit for a task. */
   readonly timeout?: Duration | undefined
 }
 
-/** Names a job by its idempotency key. */
+/** Names a job for `cancel` by `uniqueId`, the other name of `idempotencyKey`. @prefer JobQueue.cancel */
 export interface UniqueJob {
   readonly topic: string
   readonly uniqueId: string

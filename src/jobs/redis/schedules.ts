@@ -26,7 +26,7 @@ import {
 } from '../schedules/schedule.ts'
 import { runOf, Ticking } from '../schedules/ticking.ts'
 import type { StoredSchedule } from '../storage/storage-control.ts'
-import type { NewSchedule, SeenSchedule } from '../storage/storage-features.ts'
+import type { NewSchedule, JobScheduleInfo } from '../storage/storage-features.ts'
 import { keyIsTaken } from './schedule-scripts.ts'
 import type { Argument, RedisTopics } from './topics.ts'
 import { flowWords } from './words.ts'
@@ -98,7 +98,7 @@ export class RedisSchedules {
     return isDeleted
   }
 
-  async list (): Promise<SeenSchedule[]> {
+  async list (): Promise<JobScheduleInfo[]> {
     const topics = new Set(await this.#topics.request(async client => await client.hvals(`${this.#directory}topics`)))
     const lists = await Promise.all([...topics].map(async topic => {
       const { nowMs, schedules } = await this.#read(topic, 'all', '')

@@ -21,7 +21,7 @@ import type {
   ChildFailurePolicy,
   NewFlowJob,
   NewSchedule,
-  SeenSchedule,
+  JobScheduleInfo,
   StoredChild,
   StoredStatus
 } from '../storage/storage-features.ts'
@@ -33,7 +33,7 @@ import {
   type JobStorage,
   type NewJob,
   type Outcome,
-  type SeenJob,
+  type JobInfo,
   type StoredJob
 } from '../storage/storage.ts'
 import { SuccessorWatch } from '../storage/successor-watch.ts'
@@ -221,12 +221,12 @@ export class RedisStorage implements JobStorage {
     return Math.min(Infinity, ...waits)
   }
 
-  async find (id: number): Promise<SeenJob | undefined> {
+  async find (id: number): Promise<JobInfo | undefined> {
     const topic = await this.#results.topicOf(id)
     return topic === undefined ? undefined : (await this.#see('see', topic, [textOf(id)]))[0]
   }
 
-  async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
+  async first (topic: string, state: JobState, count: number): Promise<JobInfo[]> {
     return await this.#see('seeFirst', topic, [state, count])
   }
 
@@ -293,7 +293,7 @@ export class RedisStorage implements JobStorage {
     return await this.#topics.request(client => client.exists(`${this.#topics.baseOf(topic)}paused`)) === 1
   }
 
-  async failed (topic: string, count: number): Promise<SeenJob[]> {
+  async failed (topic: string, count: number): Promise<JobInfo[]> {
     return (await this.#see('seeFirst', topic, ['failed', count])).sort((a, b) => a.id - b.id)
   }
 
@@ -330,7 +330,7 @@ export class RedisStorage implements JobStorage {
     return await this.#schedules.trigger(name, topic)
   }
 
-  async listSchedules (): Promise<SeenSchedule[]> {
+  async listSchedules (): Promise<JobScheduleInfo[]> {
     return await this.#schedules.list()
   }
 
@@ -363,7 +363,7 @@ export class RedisStorage implements JobStorage {
     return [...Map.groupBy(next, job => job.topic)].map(([topic, jobs]) => [topic, jobs.length])
   }
 
-  async #see (script: 'see' | 'seeFirst', topic: string, which: readonly Argument[]): Promise<SeenJob[]> {
+  async #see (script: 'see' | 'seeFirst', topic: string, which: readonly Argument[]): Promise<JobInfo[]> {
     return (await this.#topics.run(script, topic, which) as unknown[][]).map(words => seenJob(topic, words))
   }
 }

@@ -2,7 +2,7 @@
 import { tickOfRunKey } from '../../base/timing/timing.ts'
 import { type Argument, type RedisTopics, textOf } from './topics.ts'
 import type { ChildFailurePolicy, NewFlowJob } from '../storage/storage-features.ts'
-import { type JobState, type NewJob, type SeenJob, seenState, type StoredJob } from '../storage/storage.ts'
+import { type JobState, type NewJob, type JobInfo, seenState, type StoredJob } from '../storage/storage.ts'
 
 /** Returns what the Lua function `jobAt` reads. */
 export function jobWords (topics: RedisTopics, job: NewJob, id: number): Argument[] {
@@ -45,7 +45,7 @@ export const storedJob = (
   ...trace !== 0 && { trace: String(trace) }
 })
 
-export function seenJob (topic: string, words: readonly unknown[]): SeenJob {
+export function seenJob (topic: string, words: readonly unknown[]): JobInfo {
   const [state, remainingMs, lastError, stack, parent] = words.slice(9).map(String)
   return {
     ...storedJob(topic, words),

@@ -3,7 +3,7 @@ import { bufferOf } from '../../base/buffers.ts'
 import type { JobSchedule, ScheduledJob } from '../../client/schedules/job-schedules.ts'
 import { tubeOf } from '../broker/broker-jobs.ts'
 import type { StoredSchedule } from '../storage/storage-control.ts'
-import type { NewSchedule, SeenSchedule } from '../storage/storage-features.ts'
+import type { NewSchedule, JobScheduleInfo } from '../storage/storage-features.ts'
 
 const inTube = <Job extends { topic: string }>({ topic, ...job }: Job) => ({ ...job, tube: tubeOf(topic) })
 const inTopic = <Job extends ScheduledJob>({ tube, body, ...job }: Job) => ({
@@ -19,7 +19,7 @@ export const scheduledJob = ({ job, flow }: NewSchedule): ScheduledJob => ({
 
 export const listedSchedule = (
   { name, tube, timing, nextRuns, droppedTicks, lastRun, isPaused, owner, suspension }: JobSchedule
-): SeenSchedule => ({
+): JobScheduleInfo => ({
   name,
   topic: tube,
   timing,

@@ -4,7 +4,7 @@ import { afterRun, planTrigger } from '../../base/timing/progression.ts'
 import { schedulesMax } from '../../base/timing/timing.ts'
 import { isFinished, type JobNode } from '../storage/flow-rules.ts'
 import type { StoredSchedule } from '../storage/storage-control.ts'
-import type { NewFlowJob, NewSchedule, SeenSchedule } from '../storage/storage-features.ts'
+import type { NewFlowJob, NewSchedule, JobScheduleInfo } from '../storage/storage-features.ts'
 import { freeId } from './rows.ts'
 import {
   chosen,
@@ -75,7 +75,7 @@ export class LocalSchedules {
     return found.length > 0
   }
 
-  list (): SeenSchedule[] {
+  list (): JobScheduleInfo[] {
     return this.#store.all().map(schedule => seenSchedule(schedule, this.#store.nowMs))
   }
 

@@ -6,7 +6,7 @@ import { ambiguityText, namesakeText, schedulesMax } from '../../base/timing/tim
 import { RingMQError } from '../../client/errors/error.ts'
 import { warnOnce } from '../../client/warnings.ts'
 import type { StoredSchedule } from '../storage/storage-control.ts'
-import type { NewFlowJob, NewSchedule, SeenSchedule } from '../storage/storage-features.ts'
+import type { NewFlowJob, NewSchedule, JobScheduleInfo } from '../storage/storage-features.ts'
 
 export interface Schedule extends Progression {
   /** Unique in the storage: the name or, if another topic had that first, an alias (rows.ts). */
@@ -74,7 +74,7 @@ export function warnOfNamesake ({ name, job: { topic } }: NewSchedule, other: st
   if (other !== undefined) warnOnce(namesakeText(name, topic, other), `namesake ${name}`)
 }
 
-export function seenSchedule (schedule: Schedule, nowMs: number): SeenSchedule {
+export function seenSchedule (schedule: Schedule, nowMs: number): JobScheduleInfo {
   const { name, topic, table, droppedTicks, lastRun, lastTickMs, isPaused } = schedule
   return {
     name,
@@ -87,7 +87,7 @@ export function seenSchedule (schedule: Schedule, nowMs: number): SeenSchedule {
   }
 }
 
-export function withJobs (seen: SeenSchedule, { jobs, onChildFailure }: ScheduledJobs<NewFlowJob>): StoredSchedule {
+export function withJobs (seen: JobScheduleInfo, { jobs, onChildFailure }: ScheduledJobs<NewFlowJob>): StoredSchedule {
   const { delayMs: _, ...job } = jobs.at(-1)!
   return { ...seen, job, ...onChildFailure && { flow: { descendants: jobs.slice(0, -1), onChildFailure } } }
 }

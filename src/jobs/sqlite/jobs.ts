@@ -21,7 +21,7 @@ import {
   type JobState,
   type NewJob,
   type Outcome,
-  type SeenJob,
+  type JobInfo,
   seenState,
   type StoredJob,
   sweepJobsMax
@@ -211,19 +211,19 @@ export class SQLiteJobs {
     return next === null ? Infinity : Math.max(0, next - this.nowMs)
   }
 
-  find (id: number): SeenJob | undefined {
+  find (id: number): JobInfo | undefined {
     const row = this.#file.get<SeenRow>('SELECT * FROM {jobs} WHERE id = ?', id)
     return row === undefined || isFinished(stateOf(row.state)) ? undefined : this.#seen(row)
   }
 
-  first (topic: string, state: JobState, count: number): SeenJob[] {
+  first (topic: string, state: JobState, count: number): JobInfo[] {
     const sql = `SELECT * FROM {jobs} WHERE topic = ? AND state = ? ORDER BY rank, id ${limit}`
     const states = state === 'ready' ? [state, 'keyed'] : [state]
     const rows = states.flatMap(state => this.#file.all<SeenRow>(sql, topic, state, count))
     return rows.sort((a, b) => a.rank - b.rank || a.id - b.id).slice(0, count).map(row => this.#seen(row))
   }
 
-  failed (topic: string, count: number): SeenJob[] {
+  failed (topic: string, count: number): JobInfo[] {
     const sql = `SELECT * FROM {jobs} WHERE topic = ? AND state = 'blocked' AND buried_descendants > 0 ${limit}`
     return this.#file.hasFeatures ? this.#file.all<SeenRow>(sql, topic, count).map(row => this.#seen(row)) : []
   }
@@ -269,7 +269,7 @@ export class SQLiteJobs {
     return withOptions(job, { key: key ?? '', keepMs: keepMs ?? 0, parent: parent ?? 0 }, runKey)
   }
 
-  #seen (row: SeenRow): SeenJob {
+  #seen (row: SeenRow): JobInfo {
     const { last_error: lastError, stack, parent = null } = row
     const isTimed = row.state === 'delayed' || row.state === 'reserved'
     return {

@@ -23,7 +23,7 @@ import {
   type JobStorage,
   type NewJob,
   type Outcome,
-  type SeenJob,
+  type JobInfo,
   type StoredJob,
   sweepJobsMax
 } from '../storage/storage.ts'
@@ -32,7 +32,7 @@ import type {
   ChildFailurePolicy,
   NewFlowJob,
   NewSchedule,
-  SeenSchedule,
+  JobScheduleInfo,
   StoredChild,
   StoredLimits,
   StoredStatus
@@ -169,11 +169,11 @@ export class SQLiteStorage implements JobStorage {
     })
   }
 
-  async find (id: number): Promise<SeenJob | undefined> {
+  async find (id: number): Promise<JobInfo | undefined> {
     return await this.#transact(() => this.#jobs.find(id))
   }
 
-  async first (topic: string, state: JobState, count: number): Promise<SeenJob[]> {
+  async first (topic: string, state: JobState, count: number): Promise<JobInfo[]> {
     return await this.#transact(() => this.#jobs.first(topic, state, count))
   }
 
@@ -218,7 +218,7 @@ export class SQLiteStorage implements JobStorage {
     return await this.#transact(() => this.#control.isPaused(topic))
   }
 
-  async failed (topic: string, count: number): Promise<SeenJob[]> {
+  async failed (topic: string, count: number): Promise<JobInfo[]> {
     return await this.#transact(() => this.#jobs.failed(topic, count))
   }
 
@@ -258,7 +258,7 @@ export class SQLiteStorage implements JobStorage {
     return await this.#transact(() => this.#schedules.trigger(name, topic))
   }
 
-  async listSchedules (): Promise<SeenSchedule[]> {
+  async listSchedules (): Promise<JobScheduleInfo[]> {
     return await this.#transact(() => this.#schedules.list())
   }
 

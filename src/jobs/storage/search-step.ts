@@ -1,14 +1,14 @@
 /** Searches a topic's jobs in steps, so that the storage serves other calls in between. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { jobMatcher, searchBounds } from '../../domain/job-search.ts'
-import type { SeenJob } from './storage.ts'
+import type { JobInfo } from './storage.ts'
 import type { JobSearch, SearchPage } from './storage-control.ts'
 
 const foundBytesMax = 64 * 2 ** 20
 
 /** Takes steps until it has `limit` jobs, and returns them by id. */
-export async function searchAll (limit: number, step: (cursor?: string) => Promise<SearchPage>): Promise<SeenJob[]> {
-  const found = new Map<number, SeenJob>()
+export async function searchAll (limit: number, step: (cursor?: string) => Promise<SearchPage>): Promise<JobInfo[]> {
+  const found = new Map<number, JobInfo>()
   let bytes = 0
   for (let page = await step();; page = await step(page.cursor)) {
     for (const job of page.jobs) {
@@ -26,9 +26,9 @@ export async function searchAll (limit: number, step: (cursor?: string) => Promi
  * Takes one step for a storage.
  * @param candidates  the topic's unfinished jobs after the cursor, by ascending id
  */
-export function searchStep (candidates: Iterable<SeenJob>, search: JobSearch): SearchPage {
+export function searchStep (candidates: Iterable<JobInfo>, search: JobSearch): SearchPage {
   const matches = matching(search)
-  const jobs: SeenJob[] = []
+  const jobs: JobInfo[] = []
   let count = 0
   let bytes = 0
   for (const job of candidates) {
@@ -42,7 +42,7 @@ export function searchStep (candidates: Iterable<SeenJob>, search: JobSearch): S
 }
 
 /** Returns a test for the jobs that a search finds. */
-export function matching ({ text, state }: JobSearch): (job: SeenJob) => boolean {
+export function matching ({ text, state }: JobSearch): (job: JobInfo) => boolean {
   const matches = jobMatcher(text)
   return job => (state ?? job.state) === job.state && matches(job.body, job.lastError)
 }

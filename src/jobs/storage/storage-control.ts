@@ -1,7 +1,7 @@
 /** The optional features with which programs control jobs and schedules after they have put them. */
 import type { NewJob } from './new-job.ts'
-import type { ChildFailurePolicy, NewFlowJob, NewSchedule, SeenSchedule } from './storage-features.ts'
-import type { JobState, SeenJob } from './stored-job.ts'
+import type { ChildFailurePolicy, NewFlowJob, NewSchedule, JobScheduleInfo } from './storage-features.ts'
+import type { JobState, JobInfo } from './stored-job.ts'
 
 /** The result of a put. */
 export interface AddedJob {
@@ -25,7 +25,7 @@ export interface JobSearch {
 
 /** The matches of one step of a search, which may be none. */
 export interface SearchPage {
-  readonly jobs: SeenJob[]
+  readonly jobs: JobInfo[]
   /** Where the search continues. It is omitted at the end. */
   readonly cursor?: string | undefined
 }
@@ -67,7 +67,7 @@ export interface ControlStorage {
   /** Returns whether a topic is paused. */
   isPaused(topic: string): Promise<boolean>
   /** Returns up to `count` blocked jobs that have a buried descendant, and at least one if any exists. */
-  failed(topic: string, count: number): Promise<SeenJob[]>
+  failed(topic: string, count: number): Promise<JobInfo[]>
   /**
    * Examines some of a topic's unfinished jobs: about 1,000 or 4 MiB, so that it holds up no other call. A job that
    * matches during all steps of a search is returned at least once, in any order.
@@ -76,7 +76,7 @@ export interface ControlStorage {
 }
 
 /** A schedule with what it puts. */
-export interface StoredSchedule extends SeenSchedule, NewSchedule {}
+export interface StoredSchedule extends JobScheduleInfo, NewSchedule {}
 
 /**
  * Control of schedules. A storage with this feature also has schedules and flows, and its schedules can put flows.

@@ -163,8 +163,11 @@ export interface NewSchedule {
   readonly timing: Timing
 }
 
+/** @prefer JobScheduleInfo */
+export type SeenSchedule = JobScheduleInfo
+
 /** A schedule, as a storage lists it. */
-export interface SeenSchedule {
+export interface JobScheduleInfo {
   readonly name: string
   readonly topic: string
   readonly timing: Timing
@@ -211,5 +214,5 @@ export interface ScheduleStorage {
    */
   deleteSchedule(name: string, topic?: string): Promise<boolean>
   /** Returns all schedules, in any order. */
-  listSchedules(): Promise<SeenSchedule[]>
+  listSchedules(): Promise<JobScheduleInfo[]>
 }

@@ -32,9 +32,9 @@
 import type { NewJob } from './new-job.ts'
 import type { ControlStorage, ScheduleControlStorage } from './storage-control.ts'
 import type { FlowStorage, LimitStorage, ResultStorage, ScheduleStorage } from './storage-features.ts'
-import type { JobKey, JobState, SeenJob, StoredJob } from './stored-job.ts'
+import type { JobKey, JobState, JobInfo, StoredJob } from './stored-job.ts'
 
-export type { JobKey, JobState, NewJob, SeenJob, StoredJob }
+export type { JobKey, JobState, NewJob, JobInfo, StoredJob }
 
 /**
  * The state that a job moves to. Without `priority`, the job keeps its current one. A job that leaves the buried state
@@ -149,13 +149,13 @@ export interface JobStorage
   sweep(topics: readonly string[]): Promise<number>
 
   /** Returns a job by its id; undefined if there is none, or if it is finished and only its result is kept. */
-  find(id: number): Promise<SeenJob | undefined>
+  find(id: number): Promise<JobInfo | undefined>
   /**
    * Returns the jobs that will leave this state first: ready jobs in claim order, delayed and reserved jobs by
    * deadline, and buried jobs by id or by time of burial. It may return fewer than `count`, but at least one if any
    * exists. Blocked jobs are left out, and keys and limits need not affect the order.
    */
-  first(topic: string, state: JobState, count: number): Promise<SeenJob[]>
+  first(topic: string, state: JobState, count: number): Promise<JobInfo[]>
   /** Counts the jobs of the given topic, or of all topics. Topics without jobs are omitted. */
   counts(topic?: string): Promise<Map<string, JobCounts>>
 }
@@ -167,7 +167,7 @@ export const sweepJobsMax = 1000
 export const expiredText = 'the time to run (TTR) expired'
 
 /** A blocked job shows as delayed, because programs that know no flows rely on there being four states. */
-export const seenState = (state: JobState | 'blocked'): Pick<SeenJob, 'state' | 'isBlocked'> =>
+export const seenState = (state: JobState | 'blocked'): Pick<JobInfo, 'state' | 'isBlocked'> =>
   state === 'blocked' ? { state: 'delayed', isBlocked: true } : { state }
 
 /** Whether a call of `finish` gives the attempt back. */

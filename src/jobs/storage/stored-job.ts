@@ -41,7 +41,7 @@ export interface StoredJob extends JobKey {
 }
 
 /** A job that was inspected without reserving it. */
-export interface SeenJob extends StoredJob {
+export interface JobInfo extends StoredJob {
   readonly state: JobState
   /**
    * True while a job waits for its children, or for the running job that has its debounce id. Its state is then
@@ -60,3 +60,6 @@ export interface SeenJob extends StoredJob {
   /** The id of the job's parent in a flow. */
   readonly parent?: number | undefined
 }
+
+/** @prefer JobInfo */
+export type SeenJob = JobInfo

@@ -1,21 +1,17 @@
 /**
- * Runs a suspect alone in its process. A suspect is a job whose worker has vanished before. The job may be the cause,
- * and every job that the process holds when it dies is charged with the crash.
+ * Runs a stalled job alone in its process. A job has stalled if its worker vanished while running it. The job may have
+ * caused that crash, and another crash would count against every job that the process holds.
  *
- * ```
- *  open --a worker gets a suspect--> closed: no task reserves, and running handlers finish
- *                                    closed: the suspect runs --it has ended--> open
- * ```
+ * When a worker gets a stalled job, the process is *closed*: no task reserves. The job waits for the running handlers,
+ * and then runs. Each of these two phases keeps the process closed for at most `phaseMsMax`, so that one long job
+ * cannot block all tasks. Two stalled jobs never run at once, so a fatal job costs any other job at most one crash.
  *
- * Each of the two closed phases lasts at most `phaseMsMax`, so that one long job cannot stall all tasks. Two suspects
- * never run at once, however long they take. So a job that ends its process costs any other job at most one crash.
- *
- * A kill or an outage leaves many suspects, and two rules keep them from starving other jobs. A worker that has
+ * A kill or an outage leaves many stalled jobs, and two rules keep them from starving the others. A worker that has
  * outlasted one wait is not waited for again. After the process has been closed for a total of `phaseMsMax`, it rests:
- * it admits no suspect for as long as it was closed.
+ * it admits no stalled job for as long as it was closed.
  *
- * A handler that waits for another job leaves the isolation, because that job could otherwise not run. A suspect that
- * has run without ending the process is cleared, so that its retries hold nothing back.
+ * A handler that waits for another job leaves the isolation, because that job could otherwise not run. A stalled job
+ * that has run without ending the process is cleared, so that its retries hold nothing back.
  */
 import { type Clock, systemClock } from '../../base/clock.ts'
 import { unlessAborted } from '../../client/arguments.ts'
@@ -25,16 +21,13 @@ import { within } from '../stopping.ts'
 export class Isolation {
   readonly #phaseMsMax: number
   readonly #clock: Clock
-  /** The workers that are reserving or holding a job, which a suspect waits for. */
+  /** The workers that are reserving or holding a job, which a stalled job waits for. */
   readonly #workers = new Set<symbol>()
   #closing = new AbortController()
-  /**
-   * Created lazily, because this module must load on an old Node.js so that the library can report the required
-   * version.
-   */
+  /** Created lazily, so that an old Node.js can load this module and be told which version it needs. */
   #opening: PromiseWithResolvers<void> | undefined
-  /** The worker that has the suspect. */
-  #suspect: symbol | undefined
+  /** The worker that has the stalled job. */
+  #stalledWorker: symbol | undefined
   #whenAlone: () => void = () => {}
   #closedAtMs = 0
   /** The total time for which the process was closed since the last rest. */
@@ -46,13 +39,13 @@ export class Isolation {
     this.#clock = clock
   }
 
-  /** Aborted while no worker may reserve. It is a new signal after each suspect. */
+  /** Aborted while no worker may reserve. It is a new signal after each stalled job. */
   get closed (): AbortSignal {
     return this.#closing.signal
   }
 
-  get admitsSuspect (): boolean {
-    return this.#suspect === undefined && this.#clock.monotonicMs() >= this.#restEndMs
+  get admitsStalled (): boolean {
+    return this.#stalledWorker === undefined && this.#clock.monotonicMs() >= this.#restEndMs
   }
 
   /** Resolves when workers may reserve again, or the signal is aborted. */
@@ -70,18 +63,18 @@ export class Isolation {
   leave (worker: symbol): void {
     this.#workers.delete(worker)
     if (this.#workers.size === 0) this.#whenAlone()
-    if (worker !== this.#suspect) return
-    this.#suspect = undefined
+    if (worker !== this.#stalledWorker) return
+    this.#stalledWorker = undefined
     this.#open()
   }
 
   /**
-   * Calls `run` when all other workers have left. The caller has checked {@link admitsSuspect}.
+   * Calls `run` when all other workers have left. The caller has checked {@link admitsStalled}.
    *
    * @param signal  ends the wait for the others; `run` is called all the same
    */
   async alone (worker: symbol, signal: AbortSignal, run: () => Promise<void>): Promise<void> {
-    this.#suspect = worker
+    this.#stalledWorker = worker
     this.#closedAtMs = this.#clock.monotonicMs()
     this.#workers.delete(worker)
     this.#closing.abort()
@@ -93,7 +86,7 @@ export class Isolation {
       if (!signal.aborted) this.#workers.clear()
     }
     const cancel = startTimer(this.#phaseMsMax, () => {
-      if (worker === this.#suspect) this.#open()
+      if (worker === this.#stalledWorker) this.#open()
     })
     try {
       await run()

@@ -19,7 +19,7 @@ export interface Serializer<T> {
 export interface TaskRun<Progress = unknown> {
   readonly job: Job
   /**
-   * Aborted when the handler should end: it has timed out, the job is cancelled or lost, or the timeout of a stop has
+   * Aborted when the handler should end: it has timed out, the job is cancelled or lost, or the timeout of `close` has
    * expired. A handler that ends with its work undone must throw, for example with `signal.throwIfAborted()`: returning
    * after its own timeout completes the job.
    */
@@ -65,11 +65,11 @@ export interface ResultSource<Result> {
  * reports. For a task whose handler is absent or calls `results`, use the type {@link TaskDefinition}.
  */
 export interface TaskOptions<T, Result = unknown, Progress = unknown> {
-  /** The topic of the task's jobs in the queue. */
+  /** The name of the tube that holds the task's jobs. */
   readonly topic: string
   /**
    * Processes one job. The job is complete when the handler returns. It is retried later if the handler throws, or
-   * buried at once for a {@link PermanentError}. A crash or the timeout of a stop can also repeat a job, so the handler
+   * buried at once for a {@link PermanentError}. A crash or the timeout of `close` can also repeat a job, so the handler
    * must be safe to run twice.
    *
    * If the job was put with `keep` or is a child in a flow, the return value is stored as JSON of at most 64 KiB. If
@@ -83,8 +83,8 @@ export interface TaskOptions<T, Result = unknown, Progress = unknown> {
   /** How often a job is tried again after its handler has thrown, before it is buried; 3 by default. */
   readonly retries?: number | undefined
   /**
-   * How often a job is tried again after its worker has vanished or let the TTR run out, before it is buried. By
-   * default as often as `retries`, and at least 3 times.
+   * How often a job is tried again after it has stalled, before it is buried. A job stalls when its worker vanishes or
+   * lets the TTR run out. By default as often as `retries`, and at least 3 times.
    */
   readonly crashRetries?: number | undefined
   /**

@@ -23,8 +23,8 @@ import { json, type TaskContext, type TaskSettings } from './task-options.ts'
 
 /** The back-off between attempts to reserve while the storage is failing. */
 const outageBackOff: BackOff = { firstMs: 500, msMax: 5000 }
-/** The delay for a suspect (see isolation.ts) that arrives during another suspect's long run, or during a rest. */
-const suspectDelayMs = 5000
+/** How long a stalled job is postponed if it cannot run alone right now (see isolation.ts). */
+const stalledDelayMs = 5000
 /** Some programs use the timeout as a time budget, so returning after it must still complete the job. */
 const returnedLate = "a task's handler has returned after its timeout, which completes its job; " +
   'to have the job retried, throw, for example with signal.throwIfAborted()'
@@ -36,11 +36,11 @@ export class TaskWorkers {
   readonly #lifecycle = new Lifecycle({ drain: async () => await this.#workers, release: () => this.#release() })
   /** Aborted when this task or its queue stops. */
   readonly #stopping: AbortSignal
-  /** Aborted with `#stopping`, and also when a suspect must run alone. */
+  /** Aborted with `#stopping`, and also when a stalled job must run alone. */
   #reserving = AbortSignal.abort()
   readonly #reservations = new Set<Reservation>()
   readonly #turns = new EventLoopTurns()
-  /** The suspects that have failed here without ending the process, with their numbers of crashes. */
+  /** The stalled jobs that have failed here without ending the process, with their numbers of crashes. */
   readonly #cleared = new Map<number, number>()
   #workers: Promise<void> | undefined
 
@@ -143,13 +143,10 @@ export class TaskWorkers {
       await reservation.finish(givenBack)
     } else if (crashes === 0 || this.#cleared.get(id) === crashes) {
       await this.#run(reservation, worker)
-    } else if (!isolation.admitsSuspect) {
-      await reservation.finish({ to: 'ready', delayMs: suspectDelayMs, postpone: true })
+    } else if (!isolation.admitsStalled) {
+      await reservation.finish({ to: 'ready', delayMs: stalledDelayMs, postpone: true })
     } else {
-      warnOnce(
-        `job ${id} has lost an earlier worker, so it runs alone, as do others like it; other jobs wait`,
-        'suspect'
-      )
+      warnOnce(`job ${id} has stalled and may have crashed its worker, so it runs alone; other jobs wait`, 'stalled')
       await isolation.alone(worker, this.#stopping, async () => await this.#run(reservation, worker))
     }
   }

@@ -46,7 +46,7 @@ export class Task<T, Result = unknown, Progress = unknown> {
     return await this.#queue.put(this.#topic, this.#serializer.serialize(value), options)
   }
 
-  /** Puts a job for this value, and also says whether it is new or its `uniqueId` was taken. */
+  /** Puts a job for this value, and also says whether it is new or its idempotency key was taken. */
   async add (value: T, options: PutOptions = {}): Promise<AddedJob> {
     return await this.#queue.add(this.#topic, this.#serializer.serialize(value), options)
   }
@@ -64,7 +64,7 @@ export class Task<T, Result = unknown, Progress = unknown> {
     return await this.#queue.putFlow(this.#jobOf(value, options))
   }
 
-  /** Puts a flow, and also says whether it is new or its `uniqueId` was taken. */
+  /** Puts a flow, and also says whether it is new or its idempotency key was taken. */
   async addFlow (value: T, options: Omit<Flow, 'topic' | 'body'>): Promise<AddedJob> {
     return await this.#queue.addFlow(this.#jobOf(value, options))
   }
@@ -94,7 +94,7 @@ export class Task<T, Result = unknown, Progress = unknown> {
    * @returns false if the job has finished already
    * @throws RingMQError  NOT_FOUND, also for an unfinished job of another topic
    */
-  async cancel (job: number | Pick<UniqueJob, 'uniqueId'>): Promise<boolean> {
+  async cancel (job: number | { readonly idempotencyKey: string } | Pick<UniqueJob, 'uniqueId'>): Promise<boolean> {
     if (typeof job === 'object') return await this.#queue.cancel({ ...job, topic: this.#topic })
     // All topics share their ids, and an id often comes straight from a web request.
     const { topic = this.#topic } = await this.#queue.peek(job) ?? {}
@@ -121,9 +121,9 @@ export class Task<T, Result = unknown, Progress = unknown> {
   }
 
   /**
-   * Starts processing jobs, until the task or its queue is stopped. Programs that only put jobs need not call it.
+   * Starts processing jobs, until the task or its queue is closed. Programs that only put jobs need not call it.
    *
-   * @throws RingMQError  CLOSED if the task was stopped; INVALID_ARGUMENT if it has no handler
+   * @throws RingMQError  CLOSED if the task was closed; INVALID_ARGUMENT if it has no handler
    */
   start (): void {
     this.#workers.start()
@@ -132,8 +132,13 @@ export class Task<T, Result = unknown, Progress = unknown> {
   /**
    * Stops reserving jobs, and resolves when the running handlers are done. Without a `timeout`, it waits as long as
    * they take. When the timeout expires, their signals are aborted and their jobs are released without using up an
-   * attempt. Inside a handler of this task, the call only begins the stop.
+   * attempt. Inside a handler of this task, the call only begins to close it.
    */
+  async close (options: StopOptions = {}): Promise<void> {
+    await this.stop(options)
+  }
+
+  /** @prefer close */
   async stop (options: StopOptions = {}): Promise<void> {
     checkOptions(options, ['timeout'])
     await this.#workers.stop(checkedDuration('timeout', options.timeout, 0))

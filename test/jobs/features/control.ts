@@ -1,5 +1,5 @@
 /** Cancelling, debounce, pauses, searches, stack traces and trace context. */
-import type { JobState, SeenJob } from '../../../src/jobs/storage/storage.ts'
+import type { JobState, JobInfo } from '../../../src/jobs/storage/storage.ts'
 import { until } from '../../until.ts'
 import { newJob } from '../kit.ts'
 import {
@@ -25,7 +25,7 @@ async function debounced (storage: FullStorage, text: string, more = {}): Promis
 }
 
 async function search (storage: FullStorage, text: string, state?: JobState): Promise<string[]> {
-  const found = new Map<number, SeenJob>()
+  const found = new Map<number, JobInfo>()
   let cursor: string | undefined
   do {
     const page = await storage.search('a', { text, state, cursor })

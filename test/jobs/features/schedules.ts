@@ -1,7 +1,7 @@
 /** The conformance tests of schedules. */
 import type { Timing } from '../../../src/base/timing/timing.ts'
 import { type JobScheduleTiming, timingOf } from '../../../src/client/schedule-timing.ts'
-import type { NewSchedule, SeenSchedule } from '../../../src/jobs/storage/storage-features.ts'
+import type { NewSchedule, JobScheduleInfo } from '../../../src/jobs/storage/storage-features.ts'
 import { until } from '../../until.ts'
 import { newJob } from '../kit.ts'
 import {
@@ -31,10 +31,10 @@ async function hourly (subject: FeatureSubject, more: JobScheduleTiming = {}): P
 }
 
 /** Advances by whole hours, and returns the schedules when all have stepped over them. */
-async function passHours (storage: FullStorage, subject: FeatureSubject, hours: number): Promise<SeenSchedule[]> {
+async function passHours (storage: FullStorage, subject: FeatureSubject, hours: number): Promise<JobScheduleInfo[]> {
   await subject.advance(hours * hourMs)
   const nowMs = await subject.wallMs()
-  let schedules: SeenSchedule[] = []
+  let schedules: JobScheduleInfo[] = []
   await until(async () => {
     await storage.sweep(['a', 'b', 'c'])
     schedules = await storage.listSchedules()
@@ -48,7 +48,7 @@ export function schedules (check: Check): void {
     const connections = [storage, await subject.connect(), await subject.connect()]
     const timing = await hourly(subject, { overlap: 'allow' })
     await storage.setSchedule(scheduleOf('report', timing, { keepMs: hourMs }))
-    const [{ nextTickMs }] = await storage.listSchedules() as [SeenSchedule]
+    const [{ nextTickMs }] = await storage.listSchedules() as [JobScheduleInfo]
     t.strictSame(await storage.listSchedules(), [{ name: 'report', topic: 'a', timing, nextTickMs, droppedTicks: 0 }])
     t.strictSame([await take(storage, 'a'), await storage.counts()], [[], new Map()])
     t.ok(storage.canWait || await storage.sweep(['a']) <= hourMs, 'the sweep says when')
@@ -87,7 +87,7 @@ export function schedules (check: Check): void {
     t.strictSame(bodiesOf(await take(next, ['a', 'b'], 9)), ['changed'])
 
     await next.setSchedule(scheduleOf('report', timingOf({ cron: '0 9 1 1 *', timeZone: 'Asia/Tokyo' }, 'jobs')))
-    const [{ nextTickMs }] = await next.listSchedules() as [SeenSchedule]
+    const [{ nextTickMs }] = await next.listSchedules() as [JobScheduleInfo]
     t.match(new Date(nextTickMs).toISOString(), /-01-01T00:00:00.000Z$/)
   })
 
@@ -154,7 +154,7 @@ export function schedules (check: Check): void {
 
   check('the ticks of an outage wait for the run that it has interrupted', async (t, storage, subject) => {
     await storage.setSchedule(scheduleOf('report', await hourly(subject)))
-    const [{ nextTickMs }] = await passHours(storage, subject, 1) as [SeenSchedule]
+    const [{ nextTickMs }] = await passHours(storage, subject, 1) as [JobScheduleInfo]
     await subject.advance(5 * hourMs)
     await until(async () => {
       await storage.sweep(['a'])
@@ -251,7 +251,7 @@ export function schedules (check: Check): void {
     const jobs = await take(storage, 'a', 9)
     t.strictSame(bodiesOf(jobs), ['part'])
     await end(storage, jobs[0], { to: 'buried' })
-    const [{ lastRun }] = await passHours(storage, subject, 1) as [SeenSchedule]
+    const [{ lastRun }] = await passHours(storage, subject, 1) as [JobScheduleInfo]
     await end(storage, (await take(storage, 'a'))[0], resultOf('done'))
     t.match(await takeSoon(storage, 'a'), [{
       id: lastRun!.jobId,

@@ -1,5 +1,5 @@
 /** The calls that only read. */
-import type { JobState, JobStatus, SeenJob, TaskRun } from '../../../src/jobs/index.ts'
+import type { JobState, JobStatus, JobInfo, TaskRun } from '../../../src/jobs/index.ts'
 import type { Client } from './client.ts'
 import { countedStates, type Job, type Model, type Named, type Status } from './model.ts'
 import { nameIn, uniqueIds } from './plans.ts'
@@ -11,7 +11,7 @@ const statusOf = ({ state, result, isResultDropped, error }: JobStatus<unknown, 
   error
 })
 
-const jobOf = ({ id, body, state, isBlocked, attempts, lastError }: SeenJob): Named & Record<string, unknown> => ({
+const jobOf = ({ id, body, state, isBlocked, attempts, lastError }: JobInfo): Named & Record<string, unknown> => ({
   id,
   name: nameIn(body),
   state: isBlocked === true ? 'blocked' : state,
@@ -19,7 +19,7 @@ const jobOf = ({ id, body, state, isBlocked, attempts, lastError }: SeenJob): Na
   error: lastError
 })
 
-function listOf (client: Client, jobs: readonly SeenJob[]): Named[] {
+function listOf (client: Client, jobs: readonly JobInfo[]): Named[] {
   for (const { id } of jobs) client.learn(id)
   return jobs.map(jobOf).sort((a, b) => a.id - b.id)
 }
