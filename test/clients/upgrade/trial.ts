@@ -92,6 +92,21 @@ export async function upgradeTrial (t: Test, { clients, round, isShort }: TrialO
       await rest()
       await group.stop()
     })
+  /**
+   * The release's retention moves the start past hidden batches, and its brokers then reject the offsets before them.
+   * That affects kafkajs even while it runs, because it returns to its committed offsets after each leader change. It
+   * commits the offsets of hidden batches only together with a message, of any partition.
+   */
+  const commitPastHidden = async (): Promise<void> => {
+    const group = waiting.find(({ id }) => id.startsWith(`kafkajs-${expiring.name}`))
+    if (group === undefined) return
+    await cluster.eventually(`${group.id} has committed the end offsets`, waitMsMax, async () => {
+      await expiring.write(written.always, 'plain')
+      await each(waiting, group => group.catchUp(sdk.admin()))
+      const { offsets } = (await sdk.admin().getGroupInfo(group.id))!
+      return (await expiring.bounds()).every(({ end }, partition) => offsets[partition]!.offset === end)
+    })
+  }
   const rotate = async (turn: number): Promise<void> => {
     await each(topics, topic => topic.rotateLeaders(turn))
     await rest()
@@ -139,6 +154,7 @@ export async function upgradeTrial (t: Test, { clients, round, isShort }: TrialO
     await write(written.always, written.duringRoll)
     await rotate(index + 1)
     if (index === (round >> 1) % 2) {
+      await commitPastHidden()
       await resume()
       await expiring.expire()
       await expiring.rotateLeaders(index + 2)

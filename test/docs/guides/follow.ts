@@ -99,7 +99,13 @@ async function runScript (t: Test, terminal: Terminal, script: string): Promise<
   return run
 }
 
-async function runCommand (t: Test, terminal: Terminal, command: string, shown: string, isFirst: boolean): Promise<void> {
+async function runCommand (
+  t: Test,
+  terminal: Terminal,
+  command: string,
+  shown: string,
+  isFirst: boolean
+): Promise<void> {
   const run = await runScript(t, terminal, command)
   if (/&(?: +#.*)?$/.test(command)) {
     await untilPrinted(run, isFirst || shown === '' ? new RegExp(`^${patternOf(shown)}`) : /\n/)
