@@ -4,16 +4,20 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
-import { settingFlag, settingNames, settings, settingVariable } from '../src/config/config.ts'
+import { settingFlag, type SettingName, settingNames, settings, settingVariable } from '../src/config/config.ts'
 import { type Setting, withoutEffect } from '../src/config/setting.ts'
+import { settingGroups } from '../src/config/setting-groups.ts'
 import { allowedValues } from '../src/config/setting-value.ts'
 import { topicSettings } from '../src/config/topic-config.ts'
 import { type Tables, withTables } from './marked-tables.ts'
 
 const page = 'docs/reference/configuration.md'
 
-export function settingsTable (): string {
-  const rows = settingNames.map(name => {
+const settingsTable = (): string =>
+  settingGroups().map(([heading, names]) => `### ${heading}\n\n${tableOf(names)}`).join('\n\n')
+
+function tableOf (names: readonly SettingName[]): string {
+  const rows = names.map(name => {
     const { key, fallback, allowed, meaning, unused }: Setting = settings[name]
     const note = unused === undefined ? '' : ` *Accepted, but ${withoutEffect(unused)}.*`
     return `| \`${key}\` | ${fallback === '' ? '(empty)' : `\`${fallback}\``} | ${meaning}.${note} | ${allowed} | \`${

@@ -50,7 +50,7 @@ t.test('spellings', async t => {
     ['help produce', 'help produce'],
     ['--help', '--help'],
     ['-h', '-h'],
-    ['-V', '-V'],
+    ['-V', '--version'],
     ['consum', 'consum'],
     ['', '']
   ]
