@@ -19,6 +19,8 @@ import { type Run, Terminal } from './terminal.ts'
 export interface GuideOptions {
   /** False for a page that starts its own brokers. */
   readonly broker?: boolean
+  /** Pages that continue this one, with its files and background jobs. */
+  readonly continuedBy?: readonly string[]
   /** A script that runs once, before the page. */
   readonly before?: string
   /** Text of the page, and what the test uses in its place. */
@@ -41,7 +43,7 @@ const patternOf = (shown: string): string =>
 
 /** Adds a subtest for the page. */
 export async function followGuide (parent: Test, page: string, options: GuideOptions = {}): Promise<void> {
-  const { broker = true, before = 'true', replace = {}, repeat, passes = 2 } = options
+  const { broker = true, continuedBy = [], before = 'true', replace = {}, repeat, passes = 2 } = options
   parent.setTimeout(1_200_000)
   await parent.test(page, { timeout: 600_000 }, async t => {
     const firstPort = await freePorts(shownPorts.length)
@@ -57,7 +59,7 @@ export async function followGuide (parent: Test, page: string, options: GuideOpt
     await runScript(t, terminal, local(before))
     for (let pass = 1; pass <= passes; pass++) {
       t.comment(`pass ${pass}`)
-      for (const shown of blocksOf(page)) {
+      for (const shown of [page, ...continuedBy].flatMap(one => blocksOf(one))) {
         const block = { ...shown, code: local(shown.code) }
         const name = fileNameOf(block)
         if (name !== undefined) save(join(terminal.folder, name), block.code)
@@ -90,7 +92,7 @@ async function untilPrinted ({ output }: Run, pattern: RegExp): Promise<void> {
 async function runScript (t: Test, terminal: Terminal, script: string): Promise<Run> {
   const awaiting = (kill: string, jobs: string): string =>
     `pids=$(jobs -p ${jobs}); ${kill}; for pid in $pids; do await_job $pid; done`
-  const run = await terminal.run(script.replace(/^kill(?: -(?:9|KILL|INT|TERM))?((?: %\S+)+)/gm, awaiting))
+  const run = await terminal.run(script.replace(/^kill(?: -(?:9|KILL|INT|TERM))?((?: %[^\s;]+)+)/gm, awaiting))
   // Later commands would wait in vain for what this one should have done.
   if (run.hasFailed !== /# fails\b/.test(script)) throw new Error(`unexpected status of ${script}\n${run.output()}`)
   const brokers = script.replaceAll('\\\n', ' ').match(/\bringmq broker [^>\n]*&(?!&)/g)?.length ?? 0
