@@ -1,58 +1,75 @@
 /**
  * `npm run bench one-partition`: one busy partition on a broker of 2 threads and on one of 32. The threads that have
  * nothing to do must not slow the one that has, for instance by taking their share of its budgets.
+ *
+ * The partition and its connections last through all rounds. A new partition would land on a thread that has compiled
+ * nothing yet, which says little about a broker that has been running for a minute.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { benchOptions, figure, type Result, Results, summary, wants } from './harness.ts'
-import { runLoad } from './raw-loader.ts'
+import { appendRow } from './compare/append-turns.ts'
+import type { Target } from './compare/row.ts'
+import { benchOptions, figure, median, wants, warmMemory } from './harness.ts'
 import { dataFolder, startRingmq } from './subjects.ts'
 
 const options = benchOptions()
 const threadCounts = options.smoke ? [1, 2] : [2, 32]
 const flushes = options.smoke ? ['os'] as const : ['os', 'always'] as const
-const requests = options.smoke ? 64 : 1_000_000
-/** The warm-up outlasts the moves that bring new connections and the partition together. */
-const length = { warmupRequests: requests, warmupSecondsMax: 3, requests, secondsMax: 1.5 }
+const messages = options.smoke ? 960 : 60_000
+const warmUpRounds = options.smoke ? 0 : 20
 /** Each thread collects the garbage of its start in its first idle seconds, which must not fall into a round. */
 const restMs = options.smoke ? 0 : 20_000
-const works = {
-  records: { ...length, connections: 64, inFlight: 5 },
-  batches: { ...length, connections: 16, inFlight: 5, recordsPerBatch: 15 }
+const works = { records: { connections: 64, recordsPerBatch: 1 }, batches: { connections: 16, recordsPerBatch: 15 } }
+
+/** A broker is frozen between its turns, so that its idle threads cost only itself. */
+async function whileRunning<T> ({ pids }: Target, act: () => T | Promise<T>): Promise<T> {
+  process.kill(pids[0]!, 'SIGCONT')
+  const result = await act()
+  process.kill(pids[0]!, 'SIGSTOP')
+  return result
 }
 
-const results = new Results('one-partition', options)
-const table = [
-  `| row | ${threadCounts.map(n => `messages/s, ${n} threads`).join(' | ')} | ratio |`,
-  '|---|---|---|---|'
-]
-
+console.log(`| row | ${threadCounts.map(n => `messages/s, ${n} threads`).join(' | ')} | ratio | of each round |`)
+console.log('|---|---|---|---|---|')
 for (const flush of flushes) {
   const rows = Object.entries(works).filter(([work]) => wants(options.rows, `${work}-${flush}`))
   if (rows.length === 0) continue
   await using stack = new AsyncDisposableStack()
-  const brokers = []
+  const targets: Target[] = []
   for (const threads of threadCounts) {
-    const broker = await startRingmq({ flush, threads, dataDir: dataFolder(`one-partition-${threads}`) })
-    stack.defer(async () => await broker.stop('SIGKILL'))
-    await sleep(restMs)
-    // A broker is frozen between its turns, so that its idle threads cost only itself.
-    process.kill(broker.server.pid, 'SIGSTOP')
-    brokers.push({ threads, port: broker.port, serverPid: broker.server.pid })
+    const { port, server, stop } = await startRingmq({
+      flush,
+      threads,
+      dataDir: dataFolder(`one-partition-${threads}`)
+    })
+    const target = {
+      port,
+      addresses: [`127.0.0.1:${port}`],
+      pids: [server.pid],
+      stop: async () => await stop('SIGKILL')
+    }
+    stack.defer(target.stop)
+    targets.push(target)
   }
-  for (const [work, load] of rows) {
-    const lines = brokers.map((): Result[] => [])
-    for (let round = 0; round < options.rounds; round++) {
-      for (const [index, { threads, port, serverPid }] of brokers.entries()) {
-        process.kill(serverPid, 'SIGCONT')
-        const run = async () =>
-          await runLoad({ load: 'produce', valueBytes: 1024, ...load, port, serverPid, topic: `${work}-${round}` })
-        lines[index]!.push(await results.measure('one-partition', { work, flush, threads }, run, round))
-        process.kill(serverPid, 'SIGSTOP')
+  await Promise.all(targets.map(async target => await whileRunning(target, async () => await sleep(restMs))))
+  for (const [name, load] of rows) {
+    const row = appendRow(`${name}-${flush}`, { ...load, inFlight: 5, requests: messages / load.recordsPerBatch })
+    const brokers = await Promise.all(targets.map(async target => ({
+      target,
+      work: await whileRunning(target, async () => await row.open(target)),
+      rates: [] as number[]
+    })))
+    for (let round = -warmUpRounds; round < options.rounds; round++) {
+      for (const { target, work, rates } of brokers) {
+        if (round >= 0) warmMemory(2 * row.bytes!)
+        const { count, seconds } = await whileRunning(target, work.turn)
+        if (round >= 0) rates.push(count * load.recordsPerBatch / seconds)
       }
     }
-    const rates = lines.map(rounds => summary(rounds).messagesPerSecond)
-    table.push(`| ${work}-${flush} | ${[...rates, rates[1]! / rates[0]!].map(n => figure(n)).join(' | ')} |`)
+    for (const { target, work } of brokers) await whileRunning(target, work.close!)
+    const [few, many] = brokers.map(({ rates }) => rates) as [number[], number[]]
+    const ratios = many.map((rate, round) => rate / few[round]!)
+    const medians = [few, many, ratios].map(values => figure(median(values)))
+    console.log(`| ${row.name} | ${medians.join(' | ')} | ${ratios.map(ratio => ratio.toFixed(2)).join(' ')} |`)
   }
 }
-console.log(table.join('\n'))
 process.exit(0)

@@ -41,7 +41,7 @@ export function allGroups (smoke: boolean): Group[] {
     { kind: 'tls', flush: 'os', isBulk: false, rows: [appendRow('small-tls', small)] },
     { kind: 'plain', flush: 'always', isBulk: false, rows: [appendRow('small-synced', { ...small, partitions: 64 })] },
     { kind: 'plain', flush: 'os', isBulk: true, rows: bulk },
-    { kind: 'cluster', flush: 'os', isBulk: true, rows: [replicasRow('replicas', size(100_000))] },
-    { kind: 'cluster', flush: 'always', isBulk: true, rows: [replicasRow('replicas-synced', size(60_000))] }
+    { kind: 'cluster', flush: 'os', isBulk: true, rows: [replicasRow('replicas', size(300_000))] },
+    { kind: 'cluster', flush: 'always', isBulk: true, rows: [replicasRow('replicas-synced', size(200_000))] }
   ]
 }

@@ -12,7 +12,6 @@ const benches: Record<string, number> = {
   fetch: 2,
   latency: 2,
   startup: 2,
-  'one-partition': 4,
   scaling: 8,
   jobs: 3,
   'waiting-jobs': 1,
@@ -64,6 +63,11 @@ for (const [name, count] of Object.entries(benches)) {
     }
   })
 }
+
+t.test('one-partition', async t => {
+  const { stdout } = await runProgram(process.execPath, ['bench/one-partition.ts', '--smoke'], { withinMs: 300_000 })
+  t.same(stdout.match(/[\w-]+(?=(?: \| [\d,.]+){4} \|$)/gm), ['records-os', 'batches-os'])
+})
 
 t.test('peers', async t => {
   const args = [
