@@ -13,21 +13,21 @@ export interface ScheduleTiming {
   readonly cron?: string | undefined
   /** The time zone of `cron`, such as `'Europe/Berlin'`; `'UTC'` by default, on every machine. */
   readonly timeZone?: string | undefined
-  /** An interval of at least a second. It ticks at its multiples since 1970, so `'1h'` ticks at each full hour. */
+  /** An interval of at least a second. It runs at its multiples since 1970, so `'1h'` runs at each full hour. */
   readonly every?: Duration | undefined
-  /** Shifts the ticks of `every`: `'10m'` with `'1h'` ticks at ten past each hour. */
+  /** Shifts the runs of `every`: `'10m'` with `'1h'` runs at ten past each hour. */
   readonly offset?: Duration | undefined
-  /** After an outage, every tick runs that is less late than this; `'1m'` by default. At most 1,000 ticks. */
+  /** After an outage, every run that is less late than this is made up; `'1m'` by default. At most 1,000 runs. */
   readonly window?: Duration | undefined
-  /** Whether older ticks merge into one run (`'once'`, the default), or are dropped (`'skip'`). */
+  /** Whether older runs merge into one (`'once'`, the default), or are dropped (`'skip'`). */
   readonly missed?: 'once' | 'skip' | undefined
 }
 
 /** When a schedule of jobs runs. */
 export interface JobScheduleTiming extends ScheduleTiming {
   /**
-   * With `'skip'`, the default, a tick is dropped while the job of the last run is ready, delayed or reserved. With
-   * `'allow'`, every tick puts a job.
+   * With `'skip'`, the default, a run is dropped while the job of the last run is ready, delayed or reserved. With
+   * `'allow'`, every run puts a job.
    */
   readonly overlap?: 'allow' | 'skip' | undefined
 }

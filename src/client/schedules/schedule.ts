@@ -15,15 +15,15 @@ export interface Schedule {
   readonly partition: number
   /** The timing with all defaults filled in. `cron` is empty for an interval, and `everyMs` is 0 otherwise. */
   readonly timing: Timing
-  /** The next three ticks. The first one is in the past while the schedule is suspended or has to wait. */
+  /** The next three runs. The first one is in the past while the schedule is suspended or has to wait. */
   readonly nextRuns: readonly ScheduleTick[]
-  /** The tick that ran last, with the offset of its message; null if none has run yet. */
+  /** The last run, with the offset of its message; null if none has run yet. */
   readonly lastRun: (ScheduleTick & { readonly offset: number }) | null
-  /** How many ticks did not run. A cron schedule counts at most 1,000 for each outage. */
+  /** How many runs were skipped. A cron schedule counts at most 1,000 for each outage. */
   readonly droppedTicks: number
   /** The size of the message. */
   readonly bytes: number
-  /** True while the schedule is paused. `nextRuns` then has the ticks that would run if it were resumed now. */
+  /** True while the schedule is paused. `nextRuns` then has the runs that would follow if it were resumed now. */
   readonly isPaused?: boolean | undefined
   /** The principal that has set it last, if the brokers' security was on. Its rights and quota apply to each run. */
   readonly owner?: string | undefined
