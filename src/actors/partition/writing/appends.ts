@@ -26,11 +26,13 @@ import {
 import type { PlacedReplica } from '../../../replica/placed-replica.ts'
 import type { Replica } from '../../../replica/replica.ts'
 import type { Outbox, Reply } from '../../../runtime/actor.ts'
+import type { Taken } from '../../pending/intake.ts'
 import type { Pending } from '../../pending/pending.ts'
 import { AppendCounts, type AppendMetrics } from './append-counts.ts'
 import { type BatchCheck, errorOfFault, uncompressed } from './batch-check.ts'
 import type { ClientOffsets } from '../reading/client-offsets.ts'
 import type { ConfirmedRejections, RejectedAppend } from './confirmed-rejections.ts'
+import type { Repeated } from './deduplication.ts'
 import { Joins, type JoinsOptions } from '../transactions/joins.ts'
 import type { TransactionMetrics } from '../transactions/markers.ts'
 import type { Append, Appended, PartitionConfig } from '../messages.ts'
@@ -115,61 +117,87 @@ export class Appends {
   }
 
   #append (append: Append, out: Outbox, now: number): void {
-    const { records, replyTo, correlation } = append
-    const { pending, maintenance } = this.#options
+    const { records, delays, prepares = false } = append
     const limits = this.#options.limits()
-    const log = this.#replica.log
-    const id = producerIdOf(records, 0)
-    const delta = lastOffsetDeltaOf(records, 0)
+    const recordCount = lastOffsetDeltaOf(records, 0) + 1
     const inTransaction = isTransactional(records, 0)
-    const acks = inTransaction ? -1 : append.acks
-    if (id >= 0) {
-      const check = this.#state.producers.check(id, producerEpochOf(records, 0), baseSequenceOf(records, 0), delta)
-      if (check.kind === 'duplicate') {
-        this.#options.metrics.duplicate()
-        return this.#respondStored(append, check, 0, out)
-      }
-      // Ordered producers are idempotent. The retry of a batch that was stored before the fence has succeeded above.
-      const fenced = this.#state.slotFence?.errorFor(records, this.#replica.highWatermark) ?? ErrorCode.NONE
-      if (fenced !== ErrorCode.NONE) return this.#reject(append, fenced, out)
-      if (check.kind === 'old-epoch') return this.#reject(append, ErrorCode.INVALID_PRODUCER_EPOCH, out)
-      if (check.kind !== 'next' && !this.#startsAnyway(append, out)) return
-    }
-    const { delays, prepares = false } = append
+    if (!this.#passesSequenceAndFence(append, out)) return
+
     const mayBePending = limits.delaysByHeaders || delays === true || prepares
     // A delayed or half message would hold back compaction, because the segment with its body must not be rewritten.
     if (mayBePending && limits.compaction.isEnabled) {
       return this.#reject(append, appendRejection(AppendProblem.pendingCompacted), out)
     }
-    const appendTimeMs = limits.usesAppendTime === true ? Math.floor(this.#options.wallMs(now)) : -1
-    if (appendTimeMs >= 0) setLogAppendTime(records, appendTimeMs)
-    const delayed = mayBePending ? pending.take(records, prepares, now, out) : undefined
+    const appendTimeMs = limits.usesAppendTime === true ? this.#stampAppendTime(records, now) : -1
+    const delayed = mayBePending ? this.#options.pending.take(records, prepares, now, out) : undefined
     if (delayed !== undefined && delayed.errorCode !== ErrorCode.NONE) return this.#reject(append, delayed, out)
-    const baseOffset = delayed?.baseOffset ?? log.logEndOffset
-    const { dedup } = this.#state
-    const repeated = dedup === undefined || delayed !== undefined || inTransaction
-      ? undefined
-      : dedup.take(records, baseOffset, this.#options.wallMs(now))
+
+    const baseOffset = delayed?.baseOffset ?? this.#replica.log.logEndOffset
+    const repeated = delayed === undefined && !inTransaction ? this.#deduplicate(records, baseOffset, now) : undefined
     const duplicateCount = repeated?.count ?? 0
-    if (duplicateCount > 0) this.#options.metrics.repeated(duplicateCount)
-    const stored = repeated === undefined ? records : repeated.batch
-    if (stored === undefined) return this.#respondStored(append, repeated!.original!, duplicateCount, out)
-    const writesEarly = log.unflushedBytes + stored.length >= earlyWriteBytes && log.config.flush !== 'always' &&
-      this.#replica.isAlone
+    const batch = repeated === undefined ? records : repeated.batch
+    if (batch === undefined) return this.#respondStored(append, repeated!.original!, duplicateCount, out)
+
     // A rewritten batch, or one that was held for its transaction, may be in memory that this `receive` reuses.
-    const isLent = writesEarly && stored === records && !inTransaction
-    const end = delayed?.endOffset ?? this.#replica.append(stored, out, isLent)
-    if (id >= 0) this.#state.wrote(stored, baseOffset)
-    this.#counts.add(delta + 1 - duplicateCount, stored.length)
-    maintenance.took(stored.length)
+    const canLend = batch === records && !inTransaction
+    const end = this.#store(batch, baseOffset, delayed, canLend, out)
+    this.#counts.add(recordCount - duplicateCount, batch.length)
+
+    const acks = inTransaction ? -1 : append.acks
+    const replyOffset = repeated?.original?.baseOffset ?? baseOffset
+    if (acks === 0) return this.#respond(out, append.replyTo, append.correlation, ErrorCode.NONE, replyOffset)
+    const waiting = acks === 1 ? this.#waitingForDisk : this.#waiting
+    waiting.push(end, replyOffset, append.replyTo, append.correlation, duplicateCount, appendTimeMs)
+  }
+
+  /** Returns whether the batch's producer may write it next. If not, this method takes care of the reply. */
+  #passesSequenceAndFence (append: Append, out: Outbox): boolean {
+    const { records } = append
+    const id = producerIdOf(records, 0)
+    if (id < 0) return true
+    const delta = lastOffsetDeltaOf(records, 0)
+    const check = this.#state.producers.check(id, producerEpochOf(records, 0), baseSequenceOf(records, 0), delta)
+    if (check.kind === 'duplicate') {
+      this.#options.metrics.duplicate()
+      this.#respondStored(append, check, 0, out)
+      return false
+    }
+    // Ordered producers are idempotent. The retry of a batch that was stored before the fence has succeeded above.
+    const fenced = this.#state.slotFence?.errorFor(records, this.#replica.highWatermark) ?? ErrorCode.NONE
+    if (fenced !== ErrorCode.NONE) this.#reject(append, fenced, out)
+    else if (check.kind === 'old-epoch') this.#reject(append, ErrorCode.INVALID_PRODUCER_EPOCH, out)
+    else return check.kind === 'next' || this.#startsAnyway(append, out)
+    return false
+  }
+
+  #stampAppendTime (records: Uint8Array, now: number): number {
+    const appendTimeMs = Math.floor(this.#options.wallMs(now))
+    if (appendTimeMs >= 0) setLogAppendTime(records, appendTimeMs)
+    return appendTimeMs
+  }
+
+  #deduplicate (records: Uint8Array, baseOffset: Offset, now: number): Repeated | undefined {
+    const repeated = this.#state.dedup?.take(records, baseOffset, this.#options.wallMs(now))
+    if (repeated !== undefined && repeated.count > 0) this.#options.metrics.repeated(repeated.count)
+    return repeated
+  }
+
+  /**
+   * Appends the batch, flushes the log if enough has gathered, and returns the offset after the batch.
+   * @param delayed  set if `Pending` has appended the batch already
+   * @param canLend  whether the log may write from the batch's own memory instead of copying it
+   */
+  #store (batch: Uint8Array, baseOffset: Offset, delayed: Taken | undefined, canLend: boolean, out: Outbox): Offset {
+    const { maintenance } = this.#options
+    const { log } = this.#replica
+    const writesEarly = log.unflushedBytes + batch.length >= earlyWriteBytes && log.config.flush !== 'always' &&
+      this.#replica.isAlone
+    const end = delayed?.endOffset ?? this.#replica.append(batch, out, writesEarly && canLend)
+    if (producerIdOf(batch, 0) >= 0) this.#state.wrote(batch, baseOffset)
+    maintenance.took(batch.length)
     maintenance.watchLog(out)
     if (writesEarly) log.flush(out)
-    const replyOffset = repeated?.original?.baseOffset ?? baseOffset
-    if (acks === 0) this.#respond(out, replyTo, correlation, ErrorCode.NONE, replyOffset)
-    else {
-      const waiting = acks === 1 ? this.#waitingForDisk : this.#waiting
-      waiting.push(end, replyOffset, replyTo, correlation, duplicateCount, appendTimeMs)
-    }
+    return end
   }
 
   /**
