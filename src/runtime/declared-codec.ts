@@ -1,0 +1,117 @@
+/**
+ * Builds a message's ring codec from one list of its fields, so that its size, its writer and its reader cannot
+ * disagree. Fields follow each other in the order of the list. The bytes never leave the process, so a list may change.
+ *
+ * Each codec is compiled to functions of its own. One shared function that walked the lists would see messages of every
+ * shape, which makes V8's property accesses slow.
+ */
+import type { Message } from '../base/effect.ts'
+import type { MessageCodec } from './codec.ts'
+import { Fields, textBytes } from './fields.ts'
+
+/** The source code for one type of field. `value` is an expression, and `fields` holds a {@link Fields}. */
+interface FieldType<T> {
+  /** Returns statements that add the value's size to the variable `size`. */
+  readonly size: (value: string) => string
+  readonly write: (value: string) => string
+  /** An expression that reads the next value. */
+  readonly read: string
+  /** Never set. It lets the compiler check that the type can encode every value of its field. */
+  readonly accepts?: (value: T) => void
+}
+
+type Layout<T> = { readonly [Name in keyof Required<T>]: FieldType<T[Name]> }
+
+const plain = <T>(put: keyof Fields, get: keyof Fields, size: (value: string) => string | number): FieldType<T> => ({
+  size: value => `size += ${size(value)};`,
+  write: value => `fields.${put}(${value});`,
+  read: `fields.${get}()`
+})
+
+export const int32 = plain<number>('putInt32', 'int32', () => 4)
+export const uint32 = plain<number>('putInt32', 'uint32', () => 4)
+export const float64 = plain<number>('putFloat64', 'float64', () => 8)
+export const text = plain<string | null>('putText', 'text', value => `textBytes(${value})`)
+/** The receiver gets a view of the ring, which is valid only inside its `receive`. */
+export const bytes = plain<Uint8Array>('putBytes', 'bytes', value => `4 + ${value}.length`)
+
+/** An absent flag arrives as false. */
+export const flag: FieldType<boolean | undefined> = {
+  size: int32.size,
+  write: value => int32.write(`${value} ? 1 : 0`),
+  read: `${int32.read} === 1`
+}
+
+export const oneOf = <const Names extends readonly string[]>(...names: Names): FieldType<Names[number]> => ({
+  size: int32.size,
+  write: value => int32.write(`${names.map((name, i) => `${value} === '${name}' ? ${i} : `).join('')}-1`),
+  read: `(index = ${int32.read}, ${names.map((name, i) => `index === ${i} ? '${name}' : `).join('')}undefined)`
+})
+
+const constant = (read: string): FieldType<unknown> => ({ size: () => '', write: () => '', read })
+
+/** Encodes a value as `yes` or as `no`, after a flag that says which. */
+const either = <T>(
+  condition: (value: string) => string,
+  yes: FieldType<never>,
+  no: FieldType<never>
+): FieldType<T> => ({
+  size: value => `${flag.size(value)} if (${condition(value)}) { ${yes.size(value)} } else { ${no.size(value)} }`,
+  write: value => `if (${condition(value)}) { ${int32.write('1')} ${yes.write(value)} }
+    else { ${int32.write('0')} ${no.write(value)} }`,
+  read: `${flag.read} ? ${yes.read} : ${no.read}`
+})
+
+/** @param isPresent  returns the condition under which a value is sent; other values arrive as undefined */
+export const optional = <T>(type: FieldType<T>, isPresent = (value: string) => `${value} != null`) =>
+  either<T | undefined>(isPresent, type, constant('undefined'))
+
+export const list = <T>(item: FieldType<T>): FieldType<readonly T[]> => ({
+  size: value => int32.size(value) + forEach(value, item.size),
+  write: value => int32.write(`${value}.length`) + forEach(value, item.write),
+  read: `fields.list(() => ${item.read})`
+})
+
+/** The block lets nested loops use the same names. */
+const forEach = (items: string, statements: (item: string) => string): string =>
+  `{ const items = ${items}; for (const item of items) { ${statements('item')} } }`
+
+export const pair = <A, B>(first: FieldType<A>, second: FieldType<B>): FieldType<readonly [A, B]> => ({
+  size: value => first.size(`${value}[0]`) + second.size(`${value}[1]`),
+  write: value => first.write(`${value}[0]`) + second.write(`${value}[1]`),
+  read: `[${first.read}, ${second.read}]`
+})
+
+export function struct<T> (layout: Layout<T>): FieldType<T> {
+  const entries = Object.entries<FieldType<never>>(layout)
+  return {
+    size: value => entries.map(([name, type]) => type.size(`${value}.${name}`)).join('\n'),
+    write: value => entries.map(([name, type]) => type.write(`${value}.${name}`)).join('\n'),
+    read: `({ ${entries.map(([name, type]) => `${name}: ${type.read}`).join(', ')} })`
+  }
+}
+
+/** As {@link struct}, but an object that has none of the `rare` fields travels and arrives without them. */
+export function sparseStruct<T, Rare extends keyof T> (usual: Layout<Omit<T, Rare>>, rare: Layout<Pick<T, Rare>>) {
+  const hasRare = (value: string) => Object.keys(rare).map(name => `${value}.${name} !== undefined`).join(' || ')
+  return either<T>(hasRare, struct<object>({ ...usual, ...rare }), struct<object>(usual))
+}
+
+export const request = { replyTo: uint32, correlation: uint32 }
+export const reply = { correlation: uint32, errorCode: int32 }
+
+export function codec<M extends Message> (
+  kind: M['kind'],
+  code: number,
+  layout: Layout<Omit<M, 'kind'>>
+): MessageCodec {
+  // The frame's code tells the kind, so it takes no bytes.
+  const { size, write, read } = struct<Message>({ kind: constant(`'${kind}'`), ...layout })
+  const source = `'use strict'; return {
+    size (message) { let size = 0; ${size('message')} return size },
+    write (message, memory, offset) { const fields = new Fields(memory, offset); ${write('message')} },
+    read (memory, offset) { const fields = new Fields(memory, offset); let index; return ${read} }
+  }\n//# sourceURL=ringmq:${kind}`
+  // eslint-disable-next-line no-new-func
+  return { kind, code, ...new Function('Fields', 'textBytes', source)(Fields, textBytes) }
+}
