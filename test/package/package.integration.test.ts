@@ -72,6 +72,14 @@ async function main () {
 main()
 `
 
+t.test('it contains the manual and the other files that its README links to', async t => {
+  const installed = join(app, 'node_modules/ringmq')
+  const readme = readFileSync(join(installed, 'README.md'), 'utf8')
+  const paths = Array.from(readme.matchAll(/\]\((?!https?:)([^)#]+)/g), ([, path]) => path!)
+  t.ok(paths.some(path => path.startsWith('docs/')))
+  t.strictSame(paths.filter(path => !existsSync(join(installed, path))), [])
+})
+
 t.test('ES modules and CommonJS import it, and a start in memory says nothing', async t => {
   const right = { code: 0, output: 'ok\nwaiting\ntrue\n' }
   t.strictSame(await program('module.mjs', `import { ConfigError, RingMQ, startBroker } from 'ringmq'\n${use}`), right)
