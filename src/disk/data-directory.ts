@@ -17,7 +17,6 @@ import { assert } from '../base/assert.ts'
 import { type RandomSource, uuidHex } from '../base/prng.ts'
 import type { Founder, PeerAddress } from '../base/address.ts'
 import { decode, encode } from '../base/encoding/msgpack.ts'
-import type { PartitionIndex, TopicId } from '../base/ids.ts'
 import { readBootId } from './boot-id.ts'
 import { readChecked, syncFile, writeAt, writeChecked } from './checked-file.ts'
 import { errorCode, type Disk, type FileStat, RealDisk } from './disk.ts'
@@ -69,10 +68,6 @@ export interface DataDirectoryOptions {
   readonly lock: boolean
   /** Overrides the boot id that the operating system reports. */
   readonly bootId?: string
-}
-
-export function partitionFolder (dataDirectory: string, topicId: TopicId, partition: PartitionIndex): string {
-  return join(dataDirectory, 'topics', `${topicId}-${partition}`)
 }
 
 export class DataDirectory {

@@ -7,7 +7,7 @@
  */
 import { crc32c } from '../base/encoding/crc32c.ts'
 import { frameRecords } from '../record/frame-records.ts'
-import { batchHeaderBytes } from '../record/record-batch.ts'
+import { batchHeaderBytes, setInt32 } from '../record/record-batch.ts'
 import { varintLength, writeVarint } from '../record/varint.ts'
 
 export const bodyHeadBytes = 20
@@ -28,13 +28,6 @@ function uint32At (bytes: Uint8Array, at: number): number {
   return ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0
 }
 
-function setUint32 (bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24
-  bytes[at + 1] = value >>> 16
-  bytes[at + 2] = value >>> 8
-  bytes[at + 3] = value
-}
-
 /**
  * Fills in the head of a body whose fields have already been written after it.
  * @param end  the exclusive end of the whole body
@@ -47,11 +40,11 @@ export function finishBody (
   headers: number,
   fieldBytes: number
 ): void {
-  setUint32(bytes, at + 4, createdMs / twoTo32)
-  setUint32(bytes, at + 8, createdMs)
-  setUint32(bytes, at + 12, headers)
-  setUint32(bytes, at + 16, fieldBytes)
-  setUint32(bytes, at, crc32c(bytes.subarray(at + crcBytes, end)))
+  setInt32(bytes, at + 4, createdMs / twoTo32)
+  setInt32(bytes, at + 8, createdMs)
+  setInt32(bytes, at + 12, headers)
+  setInt32(bytes, at + 16, fieldBytes)
+  setInt32(bytes, at, crc32c(bytes.subarray(at + crcBytes, end)))
 }
 
 /** Whether these bytes are a complete, undamaged body. */

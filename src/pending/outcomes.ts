@@ -3,6 +3,7 @@
  * number of rows, the oldest outcome is evicted.
  */
 import { OffsetTable } from './offset-table.ts'
+import { copied } from '../base/collections/index-heap.ts'
 
 export const outcomesMax = 262_144
 const sizeMin = 64
@@ -72,14 +73,8 @@ export class Outcomes {
 
   #grow (): void {
     const size = Math.min(this.#max, 2 * this.#ids.length)
-    const ids = new Float64Array(size)
-    ids.set(this.#ids)
-    this.#ids = ids
-    const outcomes = new Uint8Array(size)
-    outcomes.set(this.#outcomes)
-    this.#outcomes = outcomes
-    const offsets = new Float64Array(size)
-    offsets.set(this.#offsets)
-    this.#offsets = offsets
+    this.#ids = copied(this.#ids, new Float64Array(size))
+    this.#outcomes = copied(this.#outcomes, new Uint8Array(size))
+    this.#offsets = copied(this.#offsets, new Float64Array(size))
   }
 }

@@ -10,6 +10,7 @@ import type * as Lz4 from 'lz4-napi'
 import type * as Zlib from 'node:zlib'
 import type * as Snappy from 'snappy'
 import { loadPackage } from '../base/load-package.ts'
+import { bufferOf } from '../base/buffers.ts'
 
 let lz4: typeof Lz4 | undefined
 let snappy: typeof Snappy | undefined
@@ -52,7 +53,7 @@ export function compress (codec: Codec, bytes: Uint8Array): Uint8Array {
     case Codec.snappy:
       return loadSnappy().compressSync(bytes)
     case Codec.lz4:
-      return loadLz4().compressFrameSync(asBuffer(bytes))
+      return loadLz4().compressFrameSync(bufferOf(bytes))
     case Codec.zstd:
       return zlib().zstdCompressSync(bytes)
   }
@@ -170,7 +171,7 @@ const lz4Magic = 0x184d2204
 
 function unlz4 (frame: Uint8Array, bytesMax: number): Uint8Array {
   expectAtMost(bytesMax, lz4ContentBytes(frame, bytesMax))
-  return loadLz4().decompressFrameSync(asBuffer(frame))
+  return loadLz4().decompressFrameSync(bufferOf(frame))
 }
 
 /**
@@ -243,9 +244,4 @@ function wordAt (view: DataView, at: number, isLittleEndian: boolean): number {
 
 function viewOf (bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-}
-
-/** Returns a Buffer on the same memory, as the types of lz4-napi require. */
-function asBuffer (bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

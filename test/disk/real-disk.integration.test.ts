@@ -4,8 +4,8 @@ import fs from 'node:fs'
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { cryptoRandom } from '../../src/base/prng.ts'
-import type { Offset, PartitionIndex, TopicId } from '../../src/base/ids.ts'
-import { DataDirectory, partitionFolder, spendReserve } from '../../src/disk/data-directory.ts'
+import type { Offset } from '../../src/base/ids.ts'
+import { DataDirectory, spendReserve } from '../../src/disk/data-directory.ts'
 import { Descriptors } from '../../src/disk/descriptors.ts'
 import { isMissing, RealDisk } from '../../src/disk/disk.ts'
 import { FolderLockedError } from '../../src/disk/folder-lock.ts'
@@ -189,7 +189,6 @@ t.test('a data folder has one holder, keeps its identity and knows how it was le
   const third = await DataDirectory.open(options)
   t.equal(third.cleanStop, true)
   await third.close(true)
-  t.equal(partitionFolder('/d', 'ab' as TopicId, 3 as PartitionIndex), '/d/topics/ab-3')
 })
 
 t.test('two folders with one inode on two devices are two', async t => {

@@ -41,6 +41,7 @@ export class ShutdownHandover {
   readonly #parts: ShutdownHandoverParts
   readonly #requests: BrokerLeaving[] = []
   #deadline = 0
+  /** A shutdown that has begun cannot be cancelled. */
   #begun = false
   #over = false
   #ledAtFirst = 0
@@ -49,11 +50,6 @@ export class ShutdownHandover {
 
   constructor (parts: ShutdownHandoverParts) {
     this.#parts = parts
-  }
-
-  /** Whether the shutdown has begun. It cannot be cancelled. */
-  get begun (): boolean {
-    return this.#begun
   }
 
   ask (request: BrokerLeaving, out: Outbox, now: number): void {

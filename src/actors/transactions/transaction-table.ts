@@ -105,40 +105,20 @@ export class TransactionTable implements StateMachine<TransactionEntry> {
   }
 
   snapshot (): Snapshot {
-    return [
-      Array.from(
-        this.#rows.values(),
-        (
-          {
-            id,
-            timeoutMs,
-            at,
-            identity,
-            previous,
-            number,
-            phase,
-            writer,
-            startedAt,
-            isCommit,
-            markerEpoch,
-            participants
-          }
-        ): SavedRow => [
-          id,
-          timeoutMs,
-          at,
-          saved(identity),
-          previous === null ? null : [previous.producerId, previous.epoch, previous.by, previous.isCommit],
-          number,
-          phase,
-          saved(writer),
-          startedAt,
-          isCommit,
-          markerEpoch,
-          participants.list()
-        ]
-      )
-    ]
+    return [Array.from(this.#rows.values(), (row): SavedRow => [
+      row.id,
+      row.timeoutMs,
+      row.at,
+      saved(row.identity),
+      row.previous && [row.previous.producerId, row.previous.epoch, row.previous.by, row.previous.isCommit],
+      row.number,
+      row.phase,
+      saved(row.writer),
+      row.startedAt,
+      row.isCommit,
+      row.markerEpoch,
+      row.participants.list()
+    ])]
   }
 
   restore ([rows]: Snapshot): void {

@@ -11,7 +11,7 @@ export class Places {
 }
 
 /** Fills `to` with as much of `from` as fits, and returns it. */
-export function copied<T extends Uint8Array | Uint32Array> (from: T, to: T): T {
+export function copied<T extends Uint8Array | Uint32Array | Float64Array> (from: T, to: T): T {
   to.set(from.subarray(0, to.length))
   return to
 }

@@ -22,10 +22,6 @@ export function listOf<T> (guard: Guard<T>, countMax: number): Guard<readonly T[
   return (value): value is readonly T[] => Array.isArray(value) && value.length <= countMax && value.every(guard)
 }
 
-export function orNull<T> (guard: Guard<T>): Guard<T | null> {
-  return (value): value is T | null => value === null || guard(value)
-}
-
 /** Returns a guard for a field that earlier versions do not send. */
 export function optional<T> (guard: Guard<T>): Guard<T | undefined> {
   return (value): value is T | undefined => value === undefined || guard(value)

@@ -18,12 +18,11 @@ import {
   recordCountOf
 } from '../../record/record-batch.ts'
 import { readRecords, RecordError } from '../../record/records.ts'
-import { readWhole } from '../../disk/checked-file.ts'
 import { type Disk, isMissing } from '../../disk/disk.ts'
-import { OffsetIndex, segmentSpanMax } from '../segments/offset-index.ts'
+import { segmentSpanMax } from '../segments/offset-index.ts'
 import { walkBatches } from '../recovery/scan.ts'
 import { offsetOfName, type Segment, segmentPath } from '../segments/segment.ts'
-import { TimeIndex } from '../segments/time-index.ts'
+import { readOffsetIndex, readTimeIndex } from '../segments/segment-files.ts'
 
 /** The limit on attempts of one search. A search is repeated if compaction replaces a segment while it runs. */
 const attemptsMax = 5
@@ -35,7 +34,6 @@ interface SegmentView {
   readonly size: number
   /** Undefined if it must be read from the segment's time index file. */
   readonly maxTimestamp: number | undefined
-  readonly maxTimestampOffset: Offset
   /** The position at which the search begins, if the segment's indexes were in memory. */
   readonly start: number | undefined
 }
@@ -84,7 +82,6 @@ export function planTimestampSearch (
       fileId: segment.fileId,
       size: segment.writtenSize,
       maxTimestamp: segment.maxTimestamp,
-      maxTimestampOffset: segment.maxTimestampOffset,
       start: segment.index === undefined || segment.timeIndex === undefined
         ? undefined
         : segment.index.floorPosition(
@@ -145,14 +142,7 @@ async function currentViews (disk: Disk, directory: string, views: readonly Segm
     current.push(
       view?.fileId === stat.id
         ? view
-        : {
-          base,
-          fileId: stat.id,
-          size: stat.size,
-          maxTimestamp: undefined,
-          maxTimestampOffset: base,
-          start: undefined
-        }
+        : { base, fileId: stat.id, size: stat.size, maxTimestamp: undefined, start: undefined }
     )
   }
   return current
@@ -200,7 +190,7 @@ async function findMaxTimestamp (
  * index, so its batches are read instead.
  */
 async function loadMaxTimestamp (disk: Disk, plan: TimestampPlan, view: SegmentView): Promise<number> {
-  const times = await loadTimes(disk, plan.directory, view)
+  const times = await readTimeIndex(disk, plan.directory, view.base)
   return times.count > 0 ? times.lastTimestamp : await maxTimestampIn(disk, plan, view, Infinity)
 }
 
@@ -217,11 +207,6 @@ async function maxTimestampIn (disk: Disk, plan: TimestampPlan, view: SegmentVie
   return max
 }
 
-async function loadTimes (disk: Disk, directory: string, view: SegmentView): Promise<TimeIndex> {
-  const bytes = await readWhole(disk, segmentPath(directory, view.base, 'timeindex')) ?? new Uint8Array(0)
-  return TimeIndex.decode(view.base, bytes, view.base + segmentSpanMax as Offset)
-}
-
 async function findIn (
   disk: Disk,
   plan: TimestampPlan,
@@ -231,13 +216,9 @@ async function findIn (
   const { directory, timestamp } = plan
   let start = view.start
   if (start === undefined) {
-    const times = await loadTimes(disk, directory, view)
+    const times = await readTimeIndex(disk, directory, view.base)
     if (view.maxTimestamp === undefined && times.lastTimestamp < timestamp && times.count > 0) return undefined
-    const index = OffsetIndex.decode(
-      view.base,
-      await readWhole(disk, segmentPath(directory, view.base, 'index')) ?? new Uint8Array(0),
-      segmentSpanMax
-    )
+    const index = await readOffsetIndex(disk, directory, view.base, segmentSpanMax)
     start = index.floorPosition(times.searchStart(timestamp))
   }
   let found: TimestampFound | undefined

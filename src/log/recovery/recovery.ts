@@ -18,19 +18,26 @@ import type { Offset, Term } from '../../base/ids.ts'
 import { baseOffsetOf, batchBytesOf, batchHeaderBytes, leaderEpochOf, nextOffsetOf } from '../../record/record-batch.ts'
 import { groupBytesMax } from '../writing/appender.ts'
 import { type Disk, ignoreDiskFull } from '../../disk/disk.ts'
-import { readAt, readChecked, readWhole } from '../../disk/checked-file.ts'
+import { readAt, readChecked } from '../../disk/checked-file.ts'
 import { type FoundCheckpoint, type LogPoint, readCheckpoint } from './checkpoint.ts'
 import { type Cleaned, cleanedName, neverCleaned, readCleaned } from '../compaction/cleaned-file.ts'
 import { LeaderEpochs } from '../leader-epochs.ts'
 import { type LogLoss, type LossOptions, reportLoss } from './log-loss.ts'
-import { offsetEntryBytes, OffsetIndex } from '../segments/offset-index.ts'
+import { offsetEntryBytes } from '../segments/offset-index.ts'
 import { StateSnapshots } from './state-snapshots.ts'
 import type { LogReplay } from './replay.ts'
 import { type Scan, type ScanResult, walkBatches } from './scan.ts'
-import { cutFile, cutIndexes, removeSegments, saveIndexes } from '../segments/segment-files.ts'
+import {
+  cutFile,
+  cutIndexes,
+  removeSegments,
+  saveIndexes,
+  readOffsetIndex,
+  readTimeIndex
+} from '../segments/segment-files.ts'
 import { finishSwaps } from '../compaction/segment-swap.ts'
 import { Segment, segmentPath } from '../segments/segment.ts'
-import { timeEntryBytes, TimeIndex } from '../segments/time-index.ts'
+import { timeEntryBytes } from '../segments/time-index.ts'
 
 export const epochsFormatVersion = 1
 
@@ -366,16 +373,8 @@ async function recoverSegment (
     })
   }
   if (here) {
-    const index = OffsetIndex.decode(
-      base,
-      await readWhole(disk, segmentPath(directory, base, 'index')) ?? new Uint8Array(0),
-      trusted.segmentSize
-    )
-    const timeIndex = TimeIndex.decode(
-      base,
-      await readWhole(disk, segmentPath(directory, base, 'timeindex')) ?? new Uint8Array(0),
-      trusted.offset
-    )
+    const index = await readOffsetIndex(disk, directory, base, trusted.segmentSize)
+    const timeIndex = await readTimeIndex(disk, directory, base, trusted.offset)
     segment.adopt(index, timeIndex)
     if (
       trusted.offset === checkpoint.state.written.offset && fileSize === checkpoint.state.written.segmentSize &&

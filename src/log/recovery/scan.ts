@@ -23,7 +23,7 @@ import {
 } from '../../record/record-batch.ts'
 import { RecordScan } from '../../record/record-scan.ts'
 import type { LeaderEpoch } from '../leader-epochs.ts'
-import type { Disk } from '../../disk/disk.ts'
+import type { Disk, DiskFile } from '../../disk/disk.ts'
 import { readAt } from '../../disk/checked-file.ts'
 
 export interface ScanRequest {
@@ -81,13 +81,13 @@ const maxOffsetsInSegment = 2 ** 31
 
 /** A sliding window over a file, which grows to hold the current batch. */
 class Window {
-  readonly #read: (into: Uint8Array, position: number) => Promise<number>
+  readonly #file: DiskFile
   readonly #end: number
   bytes = new Uint8Array(0)
   position: number
 
-  constructor (read: (into: Uint8Array, position: number) => Promise<number>, from: number, end: number) {
-    this.#read = read
+  constructor (file: DiskFile, from: number, end: number) {
+    this.#file = file
     this.#end = end
     this.position = from
   }
@@ -101,7 +101,7 @@ class Window {
     if (at >= 0 && at + count <= this.bytes.length) return this.bytes.length - at
     const size = Math.min(Math.max(count, windowBytes), this.#end - position)
     const bytes = new Uint8Array(Math.max(0, size))
-    const read = size <= 0 ? 0 : await this.#read(bytes, position)
+    const read = size <= 0 ? 0 : await readAt(this.#file, bytes, position)
     this.bytes = bytes.subarray(0, read)
     this.position = position
     return read
@@ -115,12 +115,7 @@ class Window {
 export async function scanFile (disk: Disk, request: ScanRequest): Promise<ScanResult> {
   const file = await disk.open(request.path, 'read')
   try {
-    const window = new Window(
-      (into, position) => readAt(file, into, position),
-      request.fromPosition,
-      request.toPosition
-    )
-    return await scanWindow(window, request)
+    return await scanWindow(new Window(file, request.fromPosition, request.toPosition), request)
   } finally {
     await file.close()
   }
@@ -212,7 +207,7 @@ export async function endOfBatchesAfter (disk: Disk, path: string, from: number,
   const file = await disk.open(path, 'read')
   try {
     const { size } = await file.stat()
-    const window = new Window((into, position) => readAt(file, into, position), from, size)
+    const window = new Window(file, from, size)
     for (let position = from;;) {
       position = await findValidBatch(window, position, offset, size)
       if (position < 0) return offset
@@ -268,7 +263,7 @@ export async function walkBatches (
 ): Promise<void> {
   const file = await disk.open(path, 'read')
   try {
-    const window = new Window((into, position) => readAt(file, into, position), from, to)
+    const window = new Window(file, from, to)
     for (let position = from; position < to;) {
       if (await window.need(position, batchHeaderBytes) < batchHeaderBytes) return
       let at = position - window.position

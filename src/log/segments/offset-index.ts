@@ -6,6 +6,7 @@
  */
 import type { Offset } from '../../base/ids.ts'
 import { assert } from '../../base/assert.ts'
+import { copied } from '../../base/collections/index-heap.ts'
 
 export const offsetEntryBytes = 8
 /**
@@ -41,11 +42,7 @@ export class OffsetIndex {
 
   add (offset: Offset, position: number): void {
     const at = this.#count * 2
-    if (at === this.#entries.length) {
-      const grown = new Uint32Array(Math.max(16, at * 2))
-      grown.set(this.#entries)
-      this.#entries = grown
-    }
+    if (at === this.#entries.length) this.#entries = copied(this.#entries, new Uint32Array(Math.max(16, at * 2)))
     this.#entries[at] = offset - this.base
     this.#entries[at + 1] = position
     this.#count++

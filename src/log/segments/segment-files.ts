@@ -101,16 +101,8 @@ export async function appendIndexes (disk: Disk, directory: string, segment: Seg
 /** Loads a closed segment's indexes into memory. */
 export async function loadIndexes (disk: Disk, directory: string, segment: Segment): Promise<void> {
   const { base, size } = segment
-  const index = OffsetIndex.decode(
-    base,
-    await readWhole(disk, segmentPath(directory, base, 'index')) ?? new Uint8Array(0),
-    size
-  )
-  const timeIndex = TimeIndex.decode(
-    base,
-    await readWhole(disk, segmentPath(directory, base, 'timeindex')) ?? new Uint8Array(0),
-    base + segmentSpanMax as Offset
-  )
+  const index = await readOffsetIndex(disk, directory, base, size)
+  const timeIndex = await readTimeIndex(disk, directory, base)
   segment.adopt(index, timeIndex)
   segment.size = size
 }
@@ -125,8 +117,7 @@ export async function loadTimes (disk: Disk, directory: string, segment: Segment
 
 /** Loads the largest timestamp of a closed segment from the end of its time index; -1 if the index has no entry. */
 async function loadMaxTimestamp (disk: Disk, directory: string, segment: Segment): Promise<void> {
-  const bytes = await readWhole(disk, segmentPath(directory, segment.base, 'timeindex')) ?? new Uint8Array(0)
-  const index = TimeIndex.decode(segment.base, bytes, segment.base + segmentSpanMax as Offset)
+  const index = await readTimeIndex(disk, directory, segment.base)
   segment.maxTimestamp = index.lastTimestamp
   if (index.count > 0) segment.maxTimestampOffset = index.offsetAt(index.count - 1)
 }
@@ -141,12 +132,7 @@ export async function findBatch (
   segment: Segment,
   offset: Offset
 ): Promise<{ position: number, base: number }> {
-  const index = segment.index ??
-    OffsetIndex.decode(
-      segment.base,
-      await readWhole(disk, segmentPath(directory, segment.base, 'index')) ?? new Uint8Array(0),
-      segment.size
-    )
+  const index = segment.index ?? await readOffsetIndex(disk, directory, segment.base, segment.size)
   let found = { position: segment.writtenSize, base: Infinity }
   await walkBatches(
     disk,
@@ -194,4 +180,16 @@ export async function removeSegments (disk: Disk, directory: string, segments: r
     }
   }
   await disk.syncFolder(directory)
+}
+
+/** Reads a segment's offset index up to the position `end`. A missing file gives an empty index. */
+export async function readOffsetIndex (disk: Disk, directory: string, base: Offset, end: number): Promise<OffsetIndex> {
+  const bytes = await readWhole(disk, segmentPath(directory, base, 'index'))
+  return OffsetIndex.decode(base, bytes ?? new Uint8Array(0), end)
+}
+
+/** Reads a segment's time index up to the offset `end`, or all of it. A missing file gives an empty index. */
+export async function readTimeIndex (disk: Disk, directory: string, base: Offset, end?: Offset): Promise<TimeIndex> {
+  const bytes = await readWhole(disk, segmentPath(directory, base, 'timeindex'))
+  return TimeIndex.decode(base, bytes ?? new Uint8Array(0), end ?? base + segmentSpanMax as Offset)
 }

@@ -7,6 +7,7 @@
  * u32. When the segment or the log is closed, an extra entry holds the segment's largest timestamp.
  */
 import type { Offset } from '../../base/ids.ts'
+import { copied } from '../../base/collections/index-heap.ts'
 
 export const timeEntryBytes = 12
 
@@ -37,12 +38,8 @@ export class TimeIndex {
   add (timestamp: number, offset: Offset): void {
     if (this.#count === this.#offsets.length) {
       const size = Math.max(16, this.#count * 2)
-      const timestamps = new Float64Array(size)
-      const offsets = new Uint32Array(size)
-      timestamps.set(this.#timestamps)
-      offsets.set(this.#offsets)
-      this.#timestamps = timestamps
-      this.#offsets = offsets
+      this.#timestamps = copied(this.#timestamps, new Float64Array(size))
+      this.#offsets = copied(this.#offsets, new Uint32Array(size))
     }
     this.#timestamps[this.#count] = timestamp
     this.#offsets[this.#count] = offset - this.base

@@ -29,10 +29,6 @@ interface Election {
 export class Elections {
   #open: Election[] = []
 
-  get count (): number {
-    return this.#open.length
-  }
-
   add (election: Election, out: Outbox): void {
     if (election.awaited.length > 0 && this.#open.length < openMax) this.#open.push(election)
     else finish(election, out)

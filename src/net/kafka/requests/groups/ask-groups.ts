@@ -12,8 +12,8 @@ import { undeliverableCode } from '../undeliverable.ts'
 /** A coordinator that has not replied to an ordinary request within this time is considered gone. */
 export const groupDeadlineMs = 30_000
 
-/** Maps an error to one that makes a group client look up the coordinator again. */
-function coordinatorError (errorCode: number): number {
+/** Maps an error to one that makes a client look up the coordinator again. */
+export function coordinatorError (errorCode: number): number {
   return errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER
     ? ErrorCode.NOT_COORDINATOR
     : ErrorCode.COORDINATOR_NOT_AVAILABLE

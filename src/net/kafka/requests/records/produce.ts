@@ -7,7 +7,6 @@ import { pendingLevel } from '../../../../domain/pending-level.ts'
 import { metrics } from '../../../../base/metrics/metrics.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
 import type { delayedProduce } from '../../../../protocol/apis/delayed-produce.ts'
-import type { halfPrepare } from '../../../../protocol/apis/half-prepare.ts'
 import type { produce } from '../../../../protocol/apis/produce.ts'
 import { isRoutedBefore } from '../../../../domain/slot-generation.ts'
 import type { Reply, Undeliverable } from '../../../../runtime/actor.ts'
@@ -59,35 +58,15 @@ export function handleProduce (exchange: Exchange, request: Request, context: Re
 }
 
 /** As {@link handleProduce} with `acks=all`. Delay headers take effect whatever the topic's settings. */
-export function handleDelayedProduce (
-  exchange: Exchange,
-  { timeoutMs, topics }: RequestOf<typeof delayedProduce>,
-  context: RequestContext
-): boolean {
-  return start(
-    new ProduceRequest(
-      exchange,
-      { transactionalId: null, acks: -1, timeoutMs, topics, countsDuplicates: false },
-      context,
-      delayed
-    )
-  )
-}
-
+export const handleDelayedProduce = pendingProduceHandler(delayed)
 /** As {@link handleDelayedProduce}, for half messages. */
-export function handleHalfPrepare (
-  exchange: Exchange,
-  { timeoutMs, topics }: RequestOf<typeof halfPrepare>,
-  context: RequestContext
-): boolean {
-  return start(
-    new ProduceRequest(
-      exchange,
-      { transactionalId: null, acks: -1, timeoutMs, topics, countsDuplicates: false },
-      context,
-      prepared
-    )
-  )
+export const handleHalfPrepare = pendingProduceHandler(prepared)
+
+function pendingProduceHandler (use: HeaderUse) {
+  return (exchange: Exchange, { timeoutMs, topics }: RequestOf<typeof delayedProduce>, context: RequestContext) => {
+    const request = { transactionalId: null, acks: -1, timeoutMs, topics, countsDuplicates: false }
+    return start(new ProduceRequest(exchange, request, context, use))
+  }
 }
 
 function start (produce: ProduceRequest): boolean {

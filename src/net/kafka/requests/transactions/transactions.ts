@@ -31,6 +31,7 @@ import { askOne, callForClient } from '../ask-one.ts'
 import { type Addressed, askSeveral } from '../ask-several.ts'
 import { endsStreams } from './streams-errors.ts'
 import { undeliverableCode } from '../undeliverable.ts'
+import { coordinatorError } from '../groups/ask-groups.ts'
 
 /** A coordinator that has not replied within this time is considered gone. */
 const deadlineMs = 30_000
@@ -135,12 +136,6 @@ export function closeIfLate ({ session }: Exchange, errorCode: number): void {
   if (errorCode === ErrorCode.NETWORK_EXCEPTION) {
     session.connection.destroy('a transactional request arrived after its producer moved to a newer connection')
   }
-}
-
-function coordinatorError (errorCode: number): number {
-  return errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER
-    ? ErrorCode.NOT_COORDINATOR
-    : ErrorCode.COORDINATOR_NOT_AVAILABLE
 }
 
 /** Gives a producer its id and epoch, with or without transactions. */
