@@ -5,6 +5,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import * as jobApis from '../src/protocol/apis/jobs.ts'
 
 export interface NewApi {
   /** In camel case, as `ApiName` has it. */
@@ -46,9 +47,10 @@ export function createApi (root: string, api: NewApi): string {
   const fileName = name.replace(/[A-Z]/g, letter => `-${letter.toLowerCase()}`) + '.ts'
   const file = join(folder, 'apis', fileName)
   const keys = keysByName(folder, list)
-  const owner = [...keys].find(([, taken]) => taken === key)?.[0]
+  const owner = [...keys].find(([, taken]) => taken === key)?.[0] ??
+    Object.values(jobApis).find(job => job.key === key)?.name
   if (owner !== undefined) throw new Error(`key ${key} belongs to ${owner}`)
-  if (existsSync(file) || keys.has(name)) throw new Error(`${name} is there already`)
+  if (existsSync(file) || keys.has(name) || name in jobApis) throw new Error(`${name} is there already`)
   const imports = [...list.matchAll(/^import \{ \w+ \} from '\.\/apis\/.*'$/gm)].map(([line]) => line)
   const withImport = [...imports, `import { ${name} } from './apis/${fileName}'`].sort((a, b) =>
     pathOf(a) < pathOf(b) ? -1 : 1
@@ -60,7 +62,7 @@ export function createApi (root: string, api: NewApi): string {
     list
       .replace(imports.join('\n'), withImport.join('\n'))
       .replace(
-        /(export const apis = \{\n)[^}]*(\n\} as const)/,
+        /(export const apis = \{\n)[^}]*(,\n {2}\.\.\.jobApis)/,
         (_, before: string, after: string) => `${before}  ${names.join(',\n  ')}${after}`
       )
   )

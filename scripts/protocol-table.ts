@@ -11,7 +11,7 @@ import { type Tables, withTables } from './marked-tables.ts'
 
 export const page = 'docs/reference/protocol.md'
 
-const list: readonly AnyApi[] = Object.values(apis)
+const list: readonly AnyApi[] = Object.values(apis).sort((a, b) => a.key - b.key)
 
 function apiTable (): string {
   const rows = list.map(api => {

@@ -36,13 +36,27 @@ const declaredIn = (path: string): Declared[] =>
     meaning: proseOf(comment)
   }))
 
+const jobMessages = 'src/actors/jobs/messages.ts'
+const tableEntry = /(?:\/\*\*((?:(?!\*\/)[^])*)\*\/)?\n {2}'([a-z-]+)': (?:request\('([a-z-]+)')?/g
+
+/** The job queue declares its messages as entries of tables, and names each type after its kind. */
+const entriesIn = (path: string): Declared[] =>
+  Array.from(readFileSync(path, 'utf8').matchAll(tableEntry), ([, comment = '', kind, reply]) => ({
+    path,
+    type: kind!.replace(/(?:^|-)(.)/g, (_, letter: string) => letter.toUpperCase()),
+    kind: kind!,
+    fields: [],
+    meaning: proseOf(comment) + (reply === undefined ? '' : ` The response is \`${reply}\`.`)
+  }))
+
 /** Returns a comment as one line. Its tables and diagrams do not fit into a cell. */
 const proseOf = (comment: string): string =>
   comment.replace(/```[^]*?```/g, '').split('\n').map(line => line.replace(/^ +\*/, '').trim())
     .filter(line => line !== '' && !line.startsWith('|')).join(' ').replace(/\{@link ([^}]+)\}/g, '`$1`')
 
 export function actorMessageTables (): string {
-  const all = messageSources.flatMap(pattern => globSync(pattern).sort()).flatMap(declaredIn)
+  const all = messageSources.flatMap(pattern => globSync(pattern).sort())
+    .flatMap(path => path === jobMessages ? entriesIn(path) : declaredIn(path))
   return Array.from(Map.groupBy(all, ({ path }) => path), ([path, messages]) => {
     const rows = messages.map(({ kind, type, meaning }) => [`\`${kind}\``, `\`${type}\``, meaning])
     return `[${path}](../../${path})\n\n${markdownTable(['message', 'type', 'meaning'], rows)}`

@@ -352,7 +352,9 @@ class Reactor {
     })
     const memoryBytes = requestMemoryBytes(init)
     const secured = this.#security?.secure(gateway, this.#metrics, memoryBytes)
-    this.#pages = new BrokerPages(gateway, { ...init, isAlone: init.raftAddress === undefined, total: this.#total })
+    const jobCommands = async () => (await import('../net/beanstalk/commands.ts')).countedCommands
+    const isAlone = init.raftAddress === undefined
+    this.#pages = new BrokerPages(gateway, { ...init, isAlone, total: this.#total, jobCommands })
     this.#kafka = new KafkaServer({
       broker: init.broker,
       limits: { requestBytesMax: config.maxRequestBytes, unsentBytesMax },

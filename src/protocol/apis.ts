@@ -1,6 +1,7 @@
-/** All APIs that have codecs, in the order of their keys. The broker's routes decide which of them it offers. */
+/** All APIs that have codecs, by key, and then those for jobs. The broker's routes decide which of them it offers. */
 import { ownApiKey } from '../base/metrics/metrics.ts'
 import type { AnyApi } from './api.ts'
+import * as jobApis from './apis/jobs.ts'
 import { addOffsetsToTxn } from './apis/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from './apis/add-partitions-to-txn.ts'
 import { admitBroker } from './apis/admit-broker.ts'
@@ -54,15 +55,6 @@ import { halfState } from './apis/half-state.ts'
 import { heartbeat } from './apis/heartbeat.ts'
 import { incrementalAlterConfigs } from './apis/incremental-alter-configs.ts'
 import { initProducerId } from './apis/init-producer-id.ts'
-import { jobCancel } from './apis/job-cancel.ts'
-import { jobChildren } from './apis/job-children.ts'
-import { jobFind } from './apis/job-find.ts'
-import { jobFinish } from './apis/job-finish.ts'
-import { jobLimits } from './apis/job-limits.ts'
-import { jobPut } from './apis/job-put.ts'
-import { jobReserve } from './apis/job-reserve.ts'
-import { jobTubes } from './apis/job-tubes.ts'
-import { jobWait } from './apis/job-wait.ts'
 import { joinGroup } from './apis/join-group.ts'
 import { leaveGroup } from './apis/leave-group.ts'
 import { listAudit } from './apis/list-audit.ts'
@@ -151,7 +143,6 @@ export const apis = {
   listTransactions,
   listConfigResources,
   describeTopicPartitions,
-  jobCancel,
   halfPrepare,
   halfCommit,
   halfRollback,
@@ -169,14 +160,6 @@ export const apis = {
   scheduleList,
   delayedRelease,
   scheduleControl,
-  jobPut,
-  jobReserve,
-  jobFinish,
-  jobFind,
-  jobTubes,
-  jobWait,
-  jobLimits,
-  jobChildren,
   orderedRelease,
   admitBroker,
   describeHistory,
@@ -192,7 +175,8 @@ export const apis = {
   clusterStatus,
   drainBroker,
   securityStatus,
-  explainAccess
+  explainAccess,
+  ...jobApis
 } as const
 
 export type Apis = typeof apis

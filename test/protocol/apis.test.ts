@@ -13,7 +13,8 @@ const list = Object.values<AnyApi>(apis)
 
 t.test('the list', t => {
   t.equal(new Set(list.map(api => api.key)).size, list.length, 'keys are unique')
-  t.strictSame(list.map(api => api.key), list.map(api => api.key).toSorted((a, b) => a - b), 'in order')
+  const single = list.filter(api => !api.name.startsWith('job'))
+  t.strictSame(single.map(api => api.key), single.map(api => api.key).toSorted((a, b) => a - b), 'in order')
   t.strictSame(Object.keys(apis), list.map(api => api.name), 'listed under their names')
   for (const api of list) t.equal(apiOf(api.key), api)
   t.equal(apiOf(9999), undefined)
@@ -21,8 +22,9 @@ t.test('the list', t => {
   const folder = join(import.meta.dirname, '../../src/protocol/apis')
   t.strictSame(
     readdirSync(folder).toSorted(),
-    list.map(api => api.name.replace(/[A-Z]/g, letter => `-${letter.toLowerCase()}`) + '.ts').toSorted(),
-    'one file each'
+    single.map(api => api.name.replace(/[A-Z]/g, letter => `-${letter.toLowerCase()}`) + '.ts').concat('jobs.ts')
+      .toSorted(),
+    'one file each, and one for the job queue'
   )
   t.end()
 })

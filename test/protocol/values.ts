@@ -9,7 +9,7 @@ export type Side = 'request' | 'response'
 
 /** Each API in each version that can be read and written, both messages. */
 export function everyMessage (): Array<{ api: AnyApi, version: number, side: Side, fields: Fields }> {
-  return Object.values<AnyApi>(apis).flatMap(api =>
+  return Object.values<AnyApi>(apis).sort((a, b) => a.key - b.key).flatMap(api =>
     versionsOf(api).flatMap(version =>
       (['request', 'response'] as const).map(side => ({ api, version, side, fields: api[side] as Fields }))
     )

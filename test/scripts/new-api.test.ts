@@ -19,7 +19,7 @@ t.test('a new API stands in its place and can be loaded', async t => {
   const { apis } = await import(pathToFileURL(join(root, 'src/protocol/apis.ts')).href) as {
     apis: Record<string, { key: number, versions: readonly number[] }>
   }
-  const keys = Object.values(apis).map(api => api.key)
+  const keys = Object.entries(apis).filter(([name]) => !name.startsWith('job')).map(([, api]) => api.key)
   t.strictSame(keys, keys.toSorted((a, b) => a - b))
   t.strictSame(apis['renewDelegationToken']!.versions, [0, 1])
   const before = readFileSync(join(root, 'src/protocol/apis.ts'), 'utf8')
@@ -27,6 +27,8 @@ t.test('a new API stands in its place and can be loaded', async t => {
     const api of [
       { name: 'renewDelegationToken', key: 145, versions: [0, 1] },
       { name: 'other', key: 39, versions: [0, 1] },
+      { name: 'other', key: apis['jobPut']!.key, versions: [0, 1] },
+      { name: 'jobPut', key: 145, versions: [0, 1] },
       { name: 'Other', key: 145, versions: [0, 1] },
       { name: 'other', key: 145, versions: [1, 0] },
       { name: 'other', key: NaN, versions: [0, 0] }

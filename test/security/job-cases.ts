@@ -1,6 +1,5 @@
 /** One or more ways to use each job API, beanstalkd command and HTTP route, with the right that each needs. */
 import { ErrorCode, errorName } from '../../src/domain/error-code.ts'
-import type { JobCommand } from '../../src/base/metrics/metrics.ts'
 import type { AnyApi, RequestToWrite } from '../../src/protocol/api.ts'
 import type { ApiName, Apis } from '../../src/protocol/apis.ts'
 
@@ -31,7 +30,7 @@ export interface ApiCase extends Case {
 
 /** The client has used and watched the trial's tube while it still had all rights. */
 export interface CommandCase extends Case {
-  readonly name: JobCommand | 'quit'
+  readonly name: string
   readonly line: (trial: Trial) => string
 }
 

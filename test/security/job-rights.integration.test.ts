@@ -5,7 +5,7 @@
 import { connect } from 'node:net'
 import t from 'tap'
 import type { Acl } from '../../src/domain/acl.ts'
-import { jobCommands } from '../../src/base/metrics/metrics.ts'
+import { countedCommands } from '../../src/net/beanstalk/commands.ts'
 import { httpRoutes } from '../../src/net/http/http-server.ts'
 import { jobRules } from '../../src/net/kafka/rights/job-rules.ts'
 import type { AnyApi } from '../../src/protocol/api.ts'
@@ -43,7 +43,7 @@ import { openSecuredBroker, securityFolder } from './kit.ts'
 t.test('everything has a case', async t => {
   const jobApis = Object.keys(apis).filter(name => name.startsWith('job'))
   t.same(new Set(apiCases.map(({ api }) => api)), new Set([...jobApis, ...Object.keys(jobRules)]))
-  t.same(new Set(commandCases.map(({ name }) => name)), new Set([...jobCommands, 'quit']))
+  t.same(new Set(commandCases.map(({ name }) => name)), new Set([...countedCommands, 'quit']))
   t.same(new Set(routeCases.map(({ path }) => path)), new Set(httpRoutes.keys()))
 })
 

@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { jobCommands } from '../../src/base/metrics/metrics.ts'
+import { countedCommands } from '../../src/net/beanstalk/commands.ts'
 import { timingOf } from '../../src/client/schedule-timing.ts'
 import { rules } from '../../src/net/kafka/rights/rules.ts'
 import { apis } from '../../src/protocol/apis.ts'
@@ -67,7 +67,7 @@ const audits: Array<[title: string, fields: NonNullable<Outcome['audit']>]> = []
 
 t.test('every API and command has a case', async t => {
   t.same(Object.keys(rules).filter(api => !cases.some(one => one.api === api)), [])
-  t.same(jobCommands.filter(name => !commandCases.some(one => one.name === name)), [])
+  t.same(countedCommands.filter(name => !commandCases.some(one => one.name === name)), [])
 })
 
 t.test("red can neither read nor change what is blue's", async t => {

@@ -1,7 +1,6 @@
 /** The state that the job queue shares with the components that serve its requests. */
 import type { Rows } from '../../pending/rows.ts'
 import type { PendingStore } from '../../pending/store.ts'
-import type { Outbox } from '../../runtime/actor.ts'
 import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
 import type { Debounces } from './limits/debounces.ts'
@@ -14,19 +13,19 @@ import type { JobLimits } from './job-limits.ts'
 import type { JobResponses } from './job-responses.ts'
 import type { Progress } from './flows/progress.ts'
 import type { Reservations } from './queue/reservations.ts'
+import type { Tubes } from './queue/tubes.ts'
 
-export interface JobParts {
+/** The shared parts that a component needs. */
+export type JobParts<Name extends keyof AllParts> = Pick<AllParts, Name>
+
+interface AllParts extends QueueHost {
   readonly replica: PendingReplica
   readonly busy: BusyRows
   readonly access: JobAccess
   readonly jobLimits: JobLimits
-  readonly store: () => PendingStore
-  readonly rows: () => Rows
-  readonly flows: () => Flows
-  readonly debounces: () => Debounces
-  readonly dateMs: () => number
-  /** Returns the monotonic time, in milliseconds. */
-  readonly now: () => number
+  readonly tables: Readonly<JobTables>
+  /** The monotonic and the wall-clock time of the current request or event, in milliseconds. */
+  readonly time: { readonly now: number, readonly dateMs: number }
   /** Returns the monotonic deadline of a reservation that begins now. */
   readonly deadlineOf: (row: number) => number
   /** Returns the cluster's feature level as this broker knows it. */
@@ -37,6 +36,23 @@ export interface JobParts {
   readonly reservations: Reservations
   readonly histories: JobHistories
   readonly progress: Progress
-  /** Calls `respond` after a ReadIndex round, or never if the leader is deposed first. */
-  readonly confirm: (out: Outbox, respond: () => void) => void
+}
+
+/** The stored jobs and their indexes. A change of leader replaces the fields, so a component must not keep them. */
+export interface JobTables {
+  store: PendingStore
+  rows: Rows
+  tubes: Tubes
+  flows: Flows
+  debounces: Debounces
+}
+
+/** What the queue needs to know from its partition. */
+export interface QueueHost {
+  /** Whether the disk has space only for ending reservations. */
+  readonly isDiskFull: () => boolean
+  /** Whether the remaining space is needed to reserve jobs and to free old segments. */
+  readonly isDiskLow: () => boolean
+  /** Returns the date, ignoring an unconfirmed forward jump, because an expired result cannot be restored. */
+  readonly guardedDateMs: (now: number) => number
 }

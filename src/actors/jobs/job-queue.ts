@@ -21,7 +21,7 @@ import type { BusyRows } from '../pending/busy-rows.ts'
 import type { PendingReplica } from '../pending/ports.ts'
 import type { PendingReads } from '../pending/reads.ts'
 import { Cancellations } from './flows/cancellations.ts'
-import { Claims, type Claim, type ClaimOver, type JobAgain, type RateDue } from './queue/claims.ts'
+import { Claims, type ClaimOver, type JobAgain, type RateDue } from './queue/claims.ts'
 import { Debounces } from './limits/debounces.ts'
 import { FlowCancels } from './flows/flow-cancels.ts'
 import { Flows } from './flows/flows.ts'
@@ -33,19 +33,20 @@ import { JobCommands } from './queue/job-commands.ts'
 import { JobEntries } from './queue/job-entries.ts'
 import { JobHistories } from './queue/job-histories.ts'
 import { type JobLimits, jobLimitsOf } from './job-limits.ts'
+import type { JobTables, QueueHost } from './job-parts.ts'
 import { JobResponses } from './job-responses.ts'
 import { JobRuns } from './queue/job-runs.ts'
 import { JobViews } from './queue/job-views.ts'
 import { Kicks } from './queue/kicks.ts'
 import { LimitRows } from './limits/limit-rows.ts'
-import { type FromClient, isRepeatable, type JobMessage, type JobsPut, reject } from './messages.ts'
+import { type FromClient, isRepeatable, type JobMessage, type JobRequest, type JobsPut, reject } from './messages.ts'
 import { NewJobs, type NewJobsOptions, type Put } from './queue/new-jobs.ts'
 import { Pauses } from './queue/pauses.ts'
 import { Placement } from './queue/placement.ts'
 import { Progress } from './flows/progress.ts'
 import { Receipts } from './queue/receipts.ts'
 import { Reservations } from './queue/reservations.ts'
-import { Results, type ResultsHost } from './flows/results.ts'
+import { Results } from './flows/results.ts'
 import { Statuses } from './flows/statuses.ts'
 import { type JobCounts, Tubes } from './queue/tubes.ts'
 import { Waiters, type WaitOver } from './flows/waiters.ts'
@@ -88,6 +89,10 @@ export interface JobQueueOptions extends JobSettings, Pick<NewJobsOptions, 'repl
   readonly reads: PendingReads
 }
 
+/** The queue passes the most frequent requests on directly. Each other request is in the `handlers` of a component. */
+type Frequent = 'put-jobs' | 'claim-jobs' | 'finish-job' | 'wait-jobs'
+type Handlers = { [R in JobRequest as Exclude<R['kind'], Frequent>]: (request: R, out: Outbox) => void }
+
 export class JobQueue {
   /** The store reports the changes of its rows to this. */
   readonly placement: Placement
@@ -106,107 +111,147 @@ export class JobQueue {
   readonly #histories: JobHistories
   readonly #changes: JobChanges
   readonly #commands: JobCommands
-  readonly #kicks: Kicks
+  readonly #handlers: Handlers
   readonly #pauses: Pauses
   readonly #limitRows: LimitRows
   readonly #progress: Progress
   readonly #results: Results
-  readonly #statuses: Statuses
   readonly #waiters: Waiters
   readonly #cancellations: Cancellations
   readonly #flowCancels: FlowCancels
   readonly #receipts: Receipts
-  #store!: PendingStore
-  #tubes!: Tubes<Claim>
-  #flows!: Flows
-  #debounces!: Debounces
-  #now = 0
-  #dateMs = 0
+  /** The fields are set when this replica first becomes the leader. */
+  readonly #tables = {} as JobTables
+  readonly #time = { now: 0, dateMs: 0 }
   /** The monotonic time at which the {@link JobsTime} timer fires. */
   #timeAt = Infinity
   #timer: TimerId | undefined
 
-  constructor (options: JobQueueOptions, busy: BusyRows, host: ResultsHost) {
-    const { replica, reads, featureLevel = () => featureRange.max, jobLimits = jobLimitsOf() } = options
+  constructor (options: JobQueueOptions, busy: BusyRows, { isDiskFull, isDiskLow, guardedDateMs }: QueueHost) {
+    const { replica, reads, state, limits, featureLevel = () => featureRange.max, jobLimits = jobLimitsOf() } = options
     this.#replica = replica
     this.#busy = busy
-    this.#access = new JobAccess(options.tubeRights)
-    this.#entries = new JobEntries(replica, busy, () => this.#store.rows)
-    this.#bodies = new JobBodies(replica, reads)
+    const tables = this.#tables
+    const time = this.#time
+    const deadlineOf = (row: number) => time.now + tables.rows.jobs!.ttrMs(row)
+    const reservations = this.#reservations
+    const access = this.#access = new JobAccess(options.tubeRights)
+    const entries = this.#entries = new JobEntries(replica, busy, () => tables.rows)
+    const bodies = this.#bodies = new JobBodies(replica, reads)
     const responses = this.#responses = new JobResponses(replica)
-    this.#histories = new JobHistories(jobLimits.historiesMax)
-    this.#progress = new Progress(jobLimits.progressBytesMax)
-    const parts = {
+    const histories = this.#histories = new JobHistories(jobLimits.historiesMax)
+    const progress = this.#progress = new Progress(jobLimits.progressBytesMax)
+    const receipts = this.#receipts = new Receipts(
+      { busy, jobLimits, tables, time, featureLevel, responses, entries, bodies, isDiskFull }
+    )
+    const inherited = this.#inherited = new InheritedReservations(
+      { replica, busy, tables, time, deadlineOf, featureLevel, entries, reservations, isDiskLow }
+    )
+    const claims: Claims = this.#claims = new Claims({
       replica,
       busy,
-      access: this.#access,
+      access,
       jobLimits,
-      store: () => this.#store,
-      rows: () => this.#store.rows,
-      tubes: () => this.#tubes,
-      flows: () => this.#flows,
-      debounces: () => this.#debounces,
-      progress: this.#progress,
-      dateMs: () => this.#dateMs,
-      now: () => this.#now,
-      deadlineOf: (row: number) => this.#now + this.#store.rows.jobs!.ttrMs(row),
-      featureLevel,
+      tables,
+      time,
+      deadlineOf,
       responses,
-      entries: this.#entries,
-      bodies: this.#bodies,
-      reservations: this.#reservations,
-      confirm: responses.confirm.bind(responses),
-      histories: this.#histories
-    }
-    const receipts = this.#receipts = new Receipts({ ...parts, ...host })
-    const inherited = this.#inherited = new InheritedReservations({ ...parts, ...host })
-    const claims: Claims = this.#claims = new Claims({
-      ...parts,
+      entries,
+      bodies,
+      reservations,
       inherited,
       recordUsage: limiter => limitRows.recordUsage(limiter)
     })
-    const results = this.#results = new Results({ ...parts, ...host, removed: (...job) => waiters.removed(...job) })
-    const statuses = this.#statuses = new Statuses({ ...parts, results })
-    const waiters: Waiters = this.#waiters = new Waiters({ ...parts, statuses })
-    const views = this.#views = new JobViews({ ...parts, results, statuses })
-    const changes = this.#changes = new JobChanges({ ...parts, results, waiters })
-    const cancellations = this.#cancellations = new Cancellations({ ...parts, changes })
-    const flowCancels = this.#flowCancels = new FlowCancels({ ...parts, ...host, changes, receipts, statuses })
-    const { state, limits } = options
+    const results = this.#results = new Results(
+      { busy, jobLimits, tables, time, entries, isDiskLow, guardedDateMs, removed: (...job) => waiters.removed(...job) }
+    )
+    const statuses = new Statuses({ replica, access, tables, time, responses, bodies, histories, progress, results })
+    const waiters: Waiters = this.#waiters = new Waiters({ jobLimits, tables, responses, statuses })
+    const views = this.#views = new JobViews({
+      replica,
+      busy,
+      access,
+      jobLimits,
+      tables,
+      time,
+      responses,
+      bodies,
+      reservations,
+      histories,
+      progress,
+      results,
+      statuses
+    })
+    const changes = this.#changes = new JobChanges(
+      { jobLimits, tables, time, featureLevel, entries, bodies, histories, results, waiters }
+    )
+    const cancellations = this.#cancellations = new Cancellations({ busy, tables, time, entries, changes })
+    const flowCancels = this.#flowCancels = new FlowCancels(
+      { replica, busy, access, tables, time, responses, entries, guardedDateMs, changes, receipts, statuses }
+    )
     const respond = this.#respondToPut.bind(this)
-    const newJobs = this.#newJobs = new NewJobs({ ...parts, state, limits, results, receipts, respond })
-    this.runs = new JobRuns({ ...parts, state, newJobs })
-    const pauses = this.#pauses = new Pauses({ ...parts, newJobs, receipts })
-    const limitRows = this.#limitRows = new LimitRows({ ...parts, claims, newJobs, receipts })
+    const newJobs = this.#newJobs = new NewJobs(
+      { replica, busy, jobLimits, tables, responses, entries, bodies, state, limits, results, receipts, respond }
+    )
+    this.runs = new JobRuns({ replica, access, tables, bodies, state, newJobs })
+    const pauses = this.#pauses = new Pauses(
+      { replica, busy, jobLimits, tables, time, responses, entries, newJobs, receipts }
+    )
+    const limitRows = this.#limitRows = new LimitRows(
+      { replica, busy, jobLimits, tables, time, featureLevel, responses, entries, claims, newJobs, receipts }
+    )
     const placement = this.placement = new Placement({
-      ...parts,
-      claims,
+      busy,
+      tables,
+      time,
+      deadlineOf,
+      reservations,
+      progress,
       inherited,
+      claims,
       views,
       pauses,
-      limitRows,
       results,
       waiters,
       cancellations,
       flowCancels,
-      receipts
+      receipts,
+      limitRows
     })
     this.#commands = new JobCommands({
-      ...parts,
-      claims,
+      replica,
+      busy,
+      access,
+      tables,
+      time,
+      deadlineOf,
+      responses,
+      entries,
+      reservations,
+      progress,
       inherited,
+      claims,
       changes,
       receipts,
       processDue: out => this.#processDue(out)
     })
-    this.#kicks = new Kicks({ ...parts, changes, placement })
+    const kicks = new Kicks({ replica, busy, tables, responses, changes, placement })
+    this.#handlers = {
+      ...this.#commands.handlers,
+      ...flowCancels.handlers,
+      ...kicks.handlers,
+      ...pauses.handlers,
+      ...limitRows.handlers,
+      ...views.handlers,
+      ...statuses.handlers
+    }
   }
 
   /** The job counts of all tubes together, or undefined until the queue is ready. */
   get counts (): QueueCounts | undefined {
     if (!this.#isReady) return undefined
     const { bytes: resultBytes, totals: { dropped: droppedResults, evicted: evictedResults } } = this.#results
-    return { ...this.#tubes.counts, resultBytes, droppedResults, evictedResults, awaited: this.#waiters.idCount }
+    return { ...this.#tables.tubes.counts, resultBytes, droppedResults, evictedResults, awaited: this.#waiters.idCount }
   }
 
   /** Whether no request is waiting for a response, not counting claims and waits. */
@@ -223,14 +268,15 @@ export class JobQueue {
    * committed.
    */
   setTime (now: number, dateMs: number): void {
-    this.#now = now
-    this.#dateMs = dateMs
+    this.#time.now = now
+    this.#time.dateMs = dateMs
   }
 
   // ---- leadership: begins once the leader is established and its store has applied the earlier entries
 
   begin (store: PendingStore, out: Outbox): void {
-    this.#store = store
+    this.#tables.store = store
+    this.#tables.rows = store.rows
     this.#forgetRows()
     this.#views.begin()
     this.#placeRows(out)
@@ -242,9 +288,9 @@ export class JobQueue {
 
   /** Empties the tubes and flows. A follower keeps none. */
   #forgetRows (): void {
-    const flows = this.#flows = new Flows(this.#store.rows, row => this.placement.refresh(row))
-    const debounces = this.#debounces = new Debounces(this.#store.rows, row => this.placement.refresh(row))
-    this.#tubes = new Tubes(this.#store.rows, { heldAs: row => flows.heldAs(row) ?? debounces.heldAs(row) })
+    const flows = this.#tables.flows = new Flows(this.#tables.rows, row => this.placement.refresh(row))
+    const debounces = this.#tables.debounces = new Debounces(this.#tables.rows, row => this.placement.refresh(row))
+    this.#tables.tubes = new Tubes(this.#tables.rows, { heldAs: row => flows.heldAs(row) ?? debounces.heldAs(row) })
   }
 
   #placeRows (out: Outbox): void {
@@ -286,7 +332,7 @@ export class JobQueue {
   handle (message: JobMessage, hasSpace: boolean, out: Outbox): void {
     if (!('replyTo' in message)) {
       if (!this.#isReady) return
-      if (message.kind === 'use-tubes') this.#views.use(message, this.#now)
+      if (message.kind === 'use-tubes') this.#views.use(message, this.#time.now)
       else if (message.kind === 'end-claim') this.#claims.endForClient(message, out)
       else this.#waiters.endForClient(message, out)
       return
@@ -298,34 +344,9 @@ export class JobQueue {
     if (this.#responses.open.size >= openMax) return reject(message, ErrorCode.THROTTLING_QUOTA_EXCEEDED, out)
     if (message.kind === 'wait-jobs') return this.#waiters.take(message, out)
     if (!this.#receipts.admit(message, out)) return
-    switch (message.kind) {
-      case 'put-jobs':
-        return this.#newJobs.put(message, hasSpace, this.#dateMs, out)
-      case 'claim-job':
-        return this.#commands.claim(message, out)
-      case 'finish-job':
-        return this.#commands.finish(message, out)
-      case 'cancel-job':
-        return this.#flowCancels.handle(message, out)
-      case 'extend-job':
-        return this.#commands.extend(message, out)
-      case 'abandon-jobs':
-        return this.#commands.abandon(message, out)
-      case 'kick-jobs':
-        return this.#kicks.handle(message, out)
-      case 'pause-tube':
-        return this.#pauses.handle(message, out)
-      case 'set-limits':
-        return this.#limitRows.handle(message, out)
-      case 'find-job':
-      case 'list-tubes':
-        return this.#views.handle(message, out)
-      case 'find-statuses':
-      case 'list-children':
-        return this.#statuses.handle(message, out)
-      default:
-        message satisfies never
-    }
+    if (message.kind === 'put-jobs') this.#newJobs.put(message, hasSpace, this.#time.dateMs, out)
+    else if (message.kind === 'finish-job') this.#commands.finish(message, out)
+    else this.#handlers[message.kind](message as never, out)
   }
 
   #respondToPut ({ request, ids, known }: Put, out: Outbox): void {
@@ -340,8 +361,8 @@ export class JobQueue {
   /** Sends the responses that have become possible because the store advanced or followers confirmed the leader. */
   advance (out: Outbox): void {
     if (!this.#isReady) return
-    this.#newJobs.advance(this.#store.end, out)
-    this.#responses.serveConfirmed(this.#store.end)
+    this.#newJobs.advance(this.#tables.store.end, out)
+    this.#responses.serveConfirmed(this.#tables.store.end)
     if (this.#waiters.isDue) out.turnEnd()
     this.#processDue(out)
   }
@@ -353,10 +374,10 @@ export class JobQueue {
     // appended later, or never.
     if (this.#replica.canAppend) {
       this.#claims.advance(out)
-      this.#newJobs.flush(this.#dateMs, out)
-      this.#entries.flush(this.#dateMs, out)
+      this.#newJobs.flush(this.#time.dateMs, out)
+      this.#entries.flush(this.#time.dateMs, out)
     }
-    this.#responses.serveConfirmed(this.#store.end)
+    this.#responses.serveConfirmed(this.#tables.store.end)
     this.#waiters.advance(out)
   }
 
@@ -378,7 +399,7 @@ export class JobQueue {
         this.#waiters.timeOver(message, out)
         break
       case 'job-again':
-        if (this.#isReady && this.#store.rows.find(message.id) === message.row && !this.#busy.has(message.row)) {
+        if (this.#isReady && this.#tables.rows.find(message.id) === message.row && !this.#busy.has(message.row)) {
           this.placement.place(message.row, out)
         }
         break
@@ -393,19 +414,19 @@ export class JobQueue {
   #processDue (out: Outbox): void {
     // Due work waits until the leader can append its entries.
     if (!this.#isReady || !this.#replica.canAppend) return
-    for (const tube of this.#tubes.due(this.#dateMs)) {
+    for (const tube of this.#tables.tubes.due(this.#time.dateMs)) {
       this.#claims.markReady(tube, out)
       this.#pauses.endIfDue(tube)
     }
     let left = overduePerTurn
     for (
       let next = this.#reservations.next;
-      next !== undefined && next.rank <= this.#now && left-- > 0;
+      next !== undefined && next.rank <= this.#time.now && left-- > 0;
       next = this.#reservations.next
     ) {
       // Put off the deadline first, so that the reservation is checked again soon if it cannot be ended now: the job
       // may have a log entry in flight, or its claim may have no response yet.
-      this.#reservations.extend(next, this.#now + busyMs)
+      this.#reservations.extend(next, this.#time.now + busyMs)
       if (!this.#busy.has(next.row) && !this.#claims.has(next.token)) this.#changes.takeBack(next)
     }
     this.#cancellations.processDue(out)
@@ -421,19 +442,19 @@ export class JobQueue {
     const dueMs = this.#cancellations.isDue
       ? 0
       : Math.min(
-        this.#tubes.nextDue - this.#dateMs,
+        this.#tables.tubes.nextDue - this.#time.dateMs,
         this.#results.waitMs,
         this.#flowCancels.waitMs,
         this.#receipts.waitMs
       )
-    const deadlineMs = (this.#reservations.next?.rank ?? Infinity) - this.#now
+    const deadlineMs = (this.#reservations.next?.rank ?? Infinity) - this.#time.now
     const waitMs = Math.max(
       retryMs,
       Math.min(deadlineMs, this.#inherited.waitMs, dueMs === Infinity ? Infinity : Math.min(dueMs, checkIntervalMsMax))
     )
-    if (waitMs === Infinity || this.#now + waitMs >= this.#timeAt) return
+    if (waitMs === Infinity || this.#time.now + waitMs >= this.#timeAt) return
     if (this.#timer !== undefined) out.cancel(this.#timer)
-    this.#timeAt = this.#now + waitMs
+    this.#timeAt = this.#time.now + waitMs
     this.#timer = out.timer<JobsTime>(waitMs, { kind: 'jobs-time' })
   }
 }

@@ -3,7 +3,15 @@ import { ErrorCode } from '../../domain/error-code.ts'
 import { ReadIndexQueue } from '../../replica/read-index-queue.ts'
 import type { Outbox, Reply } from '../../runtime/actor.ts'
 import type { PendingReplica } from '../pending/ports.ts'
-import { isRepeatable, type JobDone, type JobRequest, reject, type Retried } from './messages.ts'
+import {
+  emptyReply,
+  isRepeatable,
+  type JobDone,
+  type JobRequest,
+  reject,
+  type ResultOf,
+  type Retried
+} from './messages.ts'
 import { OpenRequests } from './open-requests.ts'
 
 /** Returns the name that all attempts of a call share, or undefined if the request has no retry token. */
@@ -37,6 +45,11 @@ export class JobResponses {
   send<R extends Reply> (request: JobRequest, reply: R, out: Outbox): void {
     // If leadership was lost meanwhile, the request has already been rejected.
     if (this.#close(request)) out.tell(request.replyTo, reply)
+  }
+
+  /** Sends the response that the request declares. Frequent requests use {@link send}, which copies nothing. */
+  succeed<R extends JobRequest> (request: R, result: ResultOf<R['kind']>, out: Outbox): void {
+    this.send(request, { ...emptyReply(request, ErrorCode.NONE), ...result }, out)
   }
 
   /** @param isRepeated  whether an earlier request with the same token has already done it */

@@ -34,3 +34,14 @@ export function objectOf<T extends object> (guards: { readonly [Name in keyof T]
     typeof value === 'object' && value !== null &&
     fields.every(([name, guard]) => guard((value as Record<string, unknown>)[name]))
 }
+
+export type Guards = Readonly<Record<string, Guard<unknown>>>
+/** The type that a guard accepts. */
+export type Guarded<G> = G extends Guard<infer T> ? T : never
+/** The type of an object whose fields have these guards. A field is optional if its guard accepts undefined. */
+export type Shape<G extends Guards> =
+  { readonly [Name in keyof G as undefined extends Guarded<G[Name]> ? never : Name]: Guarded<G[Name]> } &
+  { readonly [Name in keyof G as undefined extends Guarded<G[Name]> ? Name : never]?: Guarded<G[Name]> }
+
+/** As {@link objectOf}, but the type is derived from the guards, so it needs no declaration of its own. */
+export const shapeOf = objectOf as <G extends Guards>(guards: G) => Guard<Shape<G>>

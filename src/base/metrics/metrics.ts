@@ -122,34 +122,8 @@ export const peerRejectionReasons = [
  */
 export const peerDropReasons = ['unsent', 'closed', 'lost', 'no-group', 'no-peer', 'too-large'] as const
 
-/** The beanstalkd commands that are counted, in the order of beanstalkd's `stats`, which ends before `reserve-job`. */
-export const jobCommands = [
-  'put',
-  'peek',
-  'peek-ready',
-  'peek-delayed',
-  'peek-buried',
-  'reserve',
-  'reserve-with-timeout',
-  'delete',
-  'release',
-  'use',
-  'watch',
-  'ignore',
-  'bury',
-  'kick',
-  'touch',
-  'stats',
-  'stats-job',
-  'stats-tube',
-  'list-tubes',
-  'list-tube-used',
-  'list-tubes-watched',
-  'pause-tube',
-  'reserve-job',
-  'kick-job'
-] as const
-export type JobCommand = (typeof jobCommands)[number]
+/** The beanstalkd commands are counted by their indexes. net/beanstalk/commands.ts has their names. */
+const jobCommands = Array.from({ length: 32 }, (_, index) => String(index))
 
 /** `unavailable` means that the broker could not decide, and closed the connection without an error. */
 export const loginOutcomes = ['accepted', 'rejected', 'unavailable'] as const

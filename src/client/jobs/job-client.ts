@@ -12,15 +12,17 @@ import { hasControlOptions, hasOptions, type JobOptions } from '../../domain/job
 import { securityLevel } from '../../base/versions.ts'
 import type { RequestOf, RequestToWrite, ResponseToRead } from '../../protocol/api.ts'
 import { explainAccess } from '../../protocol/apis/explain-access.ts'
-import { jobCancel } from '../../protocol/apis/job-cancel.ts'
-import { jobChildren } from '../../protocol/apis/job-children.ts'
-import { jobFind } from '../../protocol/apis/job-find.ts'
-import { jobFinish } from '../../protocol/apis/job-finish.ts'
-import { jobLimits } from '../../protocol/apis/job-limits.ts'
-import { jobPut } from '../../protocol/apis/job-put.ts'
-import { jobReserve } from '../../protocol/apis/job-reserve.ts'
-import { jobTubes } from '../../protocol/apis/job-tubes.ts'
-import { jobWait } from '../../protocol/apis/job-wait.ts'
+import {
+  jobCancel,
+  jobChildren,
+  jobFind,
+  jobFinish,
+  jobLimits,
+  jobPut,
+  jobReserve,
+  jobTubes,
+  jobWait
+} from '../../protocol/apis/jobs.ts'
 import {
   cancellations,
   childFailurePolicies,

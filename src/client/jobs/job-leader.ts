@@ -5,7 +5,7 @@
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import { jobsTopic } from '../../domain/internal-topics.ts'
-import { jobTubes } from '../../protocol/apis/job-tubes.ts'
+import { jobTubes } from '../../protocol/apis/jobs.ts'
 import { BrokerError, check } from '../errors/broker-error.ts'
 import { ClosedError } from '../errors/connection-error.ts'
 import type { Cluster, PartitionInfo } from '../cluster/cluster.ts'

@@ -5,7 +5,7 @@
  */
 import { systemClock } from '../../base/clock.ts'
 import { cryptoRandom, uint53 } from '../../base/prng.ts'
-import { jobWait } from '../../protocol/apis/job-wait.ts'
+import { jobWait } from '../../protocol/apis/jobs.ts'
 import { requestJobsMax } from '../../protocol/jobs.ts'
 import type { Cluster } from '../cluster/cluster.ts'
 import type { Connection } from '../cluster/connection.ts'

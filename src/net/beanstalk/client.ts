@@ -6,20 +6,19 @@
  * difference: puts, deletes of jobs that the client has reserved, and a reserve that follows such deletes. Any other
  * command waits for the responses to the commands before it.
  */
-import type { ClaimedJob, JobDone, JobsClaimed, JobState, RetryToken } from '../../actors/jobs/messages.ts'
+import type { ClaimedJob, JobDone, JobsClaimed, RetryToken } from '../../actors/jobs/messages.ts'
 import { ErrorCode } from '../../domain/error-code.ts'
 import { metrics } from '../../base/metrics/metrics.ts'
 import type { Reply } from '../../runtime/actor.ts'
 import { ResponseQueue, type OpenCommand } from './response-queue.ts'
 import { responses, words, type ResponseText } from './response-text.ts'
 import type { CommandRights } from './command-rights.ts'
-import { readCommand, type Command } from './commands.ts'
+import type { Command } from './command.ts'
 import type { JobRequester, JobRequestBody } from './jobs-port.ts'
 import type { Line } from './line.ts'
 import { Reservations } from './reservations.ts'
 import type { ClientHost } from './client-host.ts'
-import { yamlTubes } from './stats.ts'
-import { writeResponse, yamlResponse } from './write-response.ts'
+import { dependsOnReferences } from './tube-references.ts'
 
 /** The most commands that one client may have in flight; further commands wait. A power of two. */
 const commandsMax = 64
@@ -31,8 +30,6 @@ const claimMsMax = 300_000
 
 /** The most tubes that a client may watch. Each request for a job lists all of them. */
 const watchedMax = 1000
-/** The most tubes in the response to `list-tubes`. */
-const tubesMax = 1_000_000
 
 /** Command kinds, as bits. The kind decides which commands may be in flight together. */
 const put = 1
@@ -69,6 +66,7 @@ export class Client implements JobRequester {
   /** The kinds of all commands that began since the last time no command was in flight. */
   #kinds = 0
   /** The parameters of the put whose body is being received. */
+  #putCommand!: Command
   #priority = 0
   #delayMs = 0
   #ttrMs = 0
@@ -88,6 +86,12 @@ export class Client implements JobRequester {
 
   get hasCapacity (): boolean {
     return !this.#queue.isFull
+  }
+  get used (): string {
+    return this.#used
+  }
+  get watched (): readonly string[] {
+    return this.#watched
   }
   get openCommands (): number {
     return this.#queue.count
@@ -109,8 +113,8 @@ export class Client implements JobRequester {
   }
 
   #endClaims (): void {
-    this.#queue.eachOpen(({ name, token }) => {
-      if (isReserve(name)) this.#host.port.tell({ kind: 'end-claim', token })
+    this.#queue.eachOpen(({ command, token }) => {
+      if (isReserve(command)) this.#host.port.tell({ kind: 'end-claim', token })
     })
   }
 
@@ -125,8 +129,8 @@ export class Client implements JobRequester {
     this.#mayWait = false
     this.#isShutdown = isShutdown
     const claims: number[] = []
-    this.#queue.eachOpen(({ name, token }) => {
-      if (isClaim(name)) claims.push(token)
+    this.#queue.eachOpen(({ command, token }) => {
+      if (isClaim(command)) claims.push(token)
     })
     this.#abandon(claims, false)
     this.#abandon(this.#reservations.tokens(), true)
@@ -137,98 +141,10 @@ export class Client implements JobRequester {
     if (this.#isWorker) row.add(metrics.jobWorkers, -1)
   }
 
-  // ---- commands
-
-  /** Starts a command. @returns false if the command must wait for the responses to earlier commands */
-  takeLine (line: Line): boolean {
-    if (line.hasZero) return this.#respondNow(responses.badFormat)
-    const command = readCommand(line)
-    if (command === undefined) return this.#respondNow(responses.unknownCommand)
-    switch (command.name) {
-      case 'put':
-        return this.#put(command, line)
-      case 'reserve':
-        return line.isOver ? this.#reserve(command, -1) : this.#respondNow(responses.badFormat)
-      case 'reserve-with-timeout':
-        return this.#reserve(command, line.looseInteger(63) ?? 0)
-      case 'delete':
-        return this.#delete(command, line.lastId())
-      case 'release':
-        return this.#releaseOrBury(command, line.id(), line.uint32(), line.lastUint32())
-      case 'bury':
-        return this.#releaseOrBury(command, line.id(), line.lastUint32(), 0)
-      case 'touch':
-        return this.#touch(command, line.lastId())
-      case 'reserve-job':
-        return this.#askById(command, line.lastId(), id => ({
-          kind: 'claim-job',
-          id,
-          token: this.#host.port.nextToken()
-        }))
-      case 'kick-job':
-        return this.#askById(command, line.lastId(), id => ({
-          kind: 'finish-job',
-          id,
-          token: 0,
-          to: 'ready',
-          delayMs: 0,
-          priority: -1,
-          retry: this.#retryToken()
-        }))
-      case 'peek':
-        return this.#askById(command, line.lastId(), id => ({
-          kind: 'find-job',
-          id,
-          tube: '',
-          state: 'ready',
-          limit: 1,
-          withBody: true
-        }))
-      case 'stats-job':
-        return this.#askById(command, line.lastId(), id => ({
-          kind: 'find-job',
-          id,
-          tube: '',
-          state: 'ready',
-          limit: 1,
-          withBody: false
-        }))
-      case 'peek-ready':
-        return this.#peek(command, line, 'ready')
-      case 'peek-delayed':
-        return this.#peek(command, line, 'delayed')
-      case 'peek-buried':
-        return this.#peek(command, line, 'buried')
-      case 'kick':
-        return this.#kick(command, line.looseInteger(64) ?? NaN)
-      case 'use':
-        return this.#use(command, line.lastTube())
-      case 'watch':
-        return this.#watch(command, line.lastTube())
-      case 'ignore':
-        return this.#ignore(command, line.lastTube())
-      case 'pause-tube':
-        return this.#pause(command, line)
-      case 'stats-tube':
-        return this.#listTubes(command, line.lastTube())
-      case 'stats':
-      case 'list-tubes':
-        return this.#listTubes(command, line.isOver ? '' : undefined)
-      case 'list-tube-used':
-        return this.#respondLocally(command, line, () => `USING ${this.#used}\r\n`)
-      case 'list-tubes-watched':
-        return this.#respondLocally(command, line, () => yamlResponse(yamlTubes(this.#watched)))
-      case 'quit':
-        return this.#quit()
-    }
-  }
-
-  takeLongLine (): void {
-    this.#respondNow(responses.badFormat)
-  }
+  // ---- commands: each method returns false if its command must wait for the responses to earlier commands
 
   takeSkipped (): void {
-    this.#respondNow(responses.jobTooBig)
+    this.respondNow(responses.jobTooBig)
   }
 
   /** @param memory  a pool buffer that starts with the body; this object owns it from now on */
@@ -236,10 +152,10 @@ export class Client implements JobRequester {
     const { pool, isDraining } = this.#host
     if (!isEnded || isDraining) {
       pool.release(memory)
-      this.#respondNow(isEnded ? responses.draining : responses.expectedCrlf)
+      this.respondNow(isEnded ? responses.draining : responses.expectedCrlf)
       return
     }
-    const part = this.#open('put')
+    const part = this.#open(this.#putCommand)
     this.#queue.at(part).memory = memory
     const job = {
       tube: this.#used,
@@ -252,16 +168,16 @@ export class Client implements JobRequester {
     this.#send(part, { kind: 'put-jobs', jobs: [job] }, 0)
   }
 
-  #put (command: Command, line: Line): boolean {
+  put (command: Command, line: Line): boolean {
     const priority = line.uint32()
     const delaySeconds = line.uint32()
     const ttrSeconds = line.uint32()
     const bytes = line.uint32()
     if (priority === -1 || delaySeconds === -1 || ttrSeconds === -1 || bytes === -1) {
-      return this.#respondNow(responses.badFormat)
+      return this.badFormat()
     }
     const isTooBig = bytes > this.#host.jobBytesMax
-    if (!isTooBig && !line.isOver) return this.#respondNow(responses.badFormat)
+    if (!isTooBig && !line.isOver) return this.badFormat()
     if (!this.#begin(command, put, put | ownDelete)) return false
     if (isTooBig) {
       this.#connection.skipBody(bytes)
@@ -271,6 +187,7 @@ export class Client implements JobRequester {
       this.#isProducer = true
       this.#host.metrics.add(metrics.jobProducers)
     }
+    this.#putCommand = command
     this.#priority = priority
     this.#delayMs = delaySeconds * 1000
     this.#ttrMs = 1000 * Math.max(1, ttrSeconds)
@@ -279,12 +196,12 @@ export class Client implements JobRequester {
   }
 
   /** @param seconds  the timeout; negative for none */
-  #reserve (command: Command, seconds: number): boolean {
-    if (Number.isNaN(seconds)) return this.#respondNow(responses.badFormat)
+  reserve (command: Command, seconds: number): boolean {
+    if (Number.isNaN(seconds)) return this.badFormat()
     if (!this.#begin(command, other, ownDelete)) return false
     this.#countAsWorker()
     const { port, metrics: row } = this.#host
-    const part = this.#open(command.name)
+    const part = this.#open(command)
     const open = this.#queue.at(part)
     open.token = port.nextToken()
     open.endsMs = seconds < 0 ? Infinity : port.now + seconds * 1000
@@ -310,33 +227,30 @@ export class Client implements JobRequester {
     this.#send(part, request, request.waitMs)
   }
 
-  #delete (command: Command, id: number): boolean {
-    if (id === -1) return this.#respondNow(responses.badFormat)
+  delete (command: Command, id: number): boolean {
+    if (id === -1) return this.badFormat()
     if (!this.#mayBegin(put | ownDelete)) return false
     const reservation = this.#reservations.get(id)
-    if (
-      !this.#begin(
-        command,
-        reservation === undefined ? other : ownDelete,
-        reservation === undefined ? 0 : put | ownDelete
-      )
-    ) return false
-    if (id === 0) return this.#respondNow(responses.notFound)
+    const hasBegun = reservation === undefined
+      ? this.#begin(command, other, 0)
+      : this.#begin(command, ownDelete, put | ownDelete)
+    if (!hasBegun) return false
+    if (id === 0) return this.respondNow(responses.notFound)
     this.#finish(command, id, 'deleted', -1, 0)
     return true
   }
 
   /** Handles `release` and `bury`, which only the client that reserved the job may send. */
-  #releaseOrBury (command: Command, id: number, priority: number, delaySeconds: number): boolean {
-    if (id === -1 || priority === -1 || delaySeconds === -1) return this.#respondNow(responses.badFormat)
+  releaseOrBury (command: Command, id: number, priority: number, delaySeconds: number): boolean {
+    if (id === -1 || priority === -1 || delaySeconds === -1) return this.badFormat()
     if (!this.#begin(command, other, 0)) return false
-    if (this.#reservations.get(id) === undefined) return this.#respondNow(responses.notFound)
+    if (this.#reservations.get(id) === undefined) return this.respondNow(responses.notFound)
     this.#finish(command, id, command.name === 'bury' ? 'buried' : 'ready', priority, delaySeconds * 1000)
     return true
   }
 
-  #finish ({ name }: Command, id: number, to: 'deleted' | 'ready' | 'buried', priority: number, delayMs: number): void {
-    const part = this.#open(name)
+  #finish (command: Command, id: number, to: 'deleted' | 'ready' | 'buried', priority: number, delayMs: number): void {
+    const part = this.#open(command)
     const open = this.#queue.at(part)
     open.id = id
     open.reservation = this.#reservations.get(id)
@@ -349,58 +263,37 @@ export class Client implements JobRequester {
       delayMs,
       priority,
       mayBeLate: true,
-      retry: open.reservation === undefined ? this.#retryToken() : undefined
+      retry: open.reservation === undefined ? this.retryToken() : undefined
     }, 0)
   }
 
-  #touch (command: Command, id: number): boolean {
-    if (id === -1) return this.#respondNow(responses.badFormat)
+  touch (command: Command, id: number): boolean {
+    if (id === -1) return this.badFormat()
     if (!this.#begin(command, other, 0)) return false
     const reservation = this.#reservations.get(id)
-    if (reservation === undefined) return this.#respondNow(responses.notFound)
-    const part = this.#open(command.name)
+    if (reservation === undefined) return this.respondNow(responses.notFound)
+    const part = this.#open(command)
     this.#queue.at(part).reservation = reservation
     this.#send(part, { kind: 'extend-job', id, token: reservation.token }, 0)
     return true
   }
 
-  #askById (command: Command, id: number, requestOf: (id: number) => JobRequestBody): boolean {
-    if (id === -1) return this.#respondNow(responses.badFormat)
+  askById (command: Command, id: number, requestOf: (id: number, client: Client) => JobRequestBody): boolean {
+    if (id === -1) return this.badFormat()
     if (!this.#begin(command, other, 0)) return false
-    return id === 0 ? this.#respondNow(responses.notFound) : this.#ask(command, requestOf(id))
+    return id === 0 ? this.respondNow(responses.notFound) : this.#ask(command, requestOf(id, this))
   }
 
-  #peek (command: Command, line: Line, state: JobState): boolean {
-    if (!line.isOver) return this.#respondNow(responses.badFormat)
-    return this.#begin(command, other, 0) &&
-      this.#ask(command, { kind: 'find-job', id: 0, tube: this.#used, state, limit: 1, withBody: true })
-  }
-
-  #kick (command: Command, limit: number): boolean {
-    if (Number.isNaN(limit)) return this.#respondNow(responses.badFormat)
-    return this.#begin(command, other, 0) &&
-      this.#ask(command, { kind: 'kick-jobs', tube: this.#used, limit: limit >>> 0 })
-  }
-
-  #pause (command: Command, line: Line): boolean {
-    line.skipSpaces()
-    const tube = line.tube()
-    const seconds = line.lastUint32()
-    if (tube === undefined || seconds === -1) return this.#respondNow(responses.badFormat)
+  /** @param request  undefined if the command's arguments are malformed */
+  ask (command: Command, request: JobRequestBody | undefined): boolean {
+    if (request === undefined) return this.badFormat()
     if (!this.#begin(command, other, 0)) return false
-    this.#host.tubes.tell()
-    return this.#ask(command, { kind: 'pause-tube', tube, pauseMs: seconds * 1000 })
+    if (dependsOnReferences(request)) this.#host.tubes.tell()
+    return this.#ask(command, request)
   }
 
-  #listTubes (command: Command, tube: string | undefined): boolean {
-    if (tube === undefined) return this.#respondNow(responses.badFormat)
-    if (!this.#begin(command, other, 0)) return false
-    this.#host.tubes.tell()
-    return this.#ask(command, { kind: 'list-tubes', tube, limit: tubesMax })
-  }
-
-  #ask ({ name }: Command, request: JobRequestBody): true {
-    const part = this.#open(name)
+  #ask (command: Command, request: JobRequestBody): true {
+    const part = this.#open(command)
     if (request.kind === 'claim-job') this.#queue.at(part).token = request.token
     this.#send(part, request, 0)
     return true
@@ -408,31 +301,31 @@ export class Client implements JobRequester {
 
   #send (part: number, request: JobRequestBody, waitMs: number): void {
     if (this.#rights === undefined) this.#host.port.ask(this, part, request, waitMs)
-    else this.#rights.ask(this.#queue.at(part).name, this, part, request, waitMs)
+    else this.#rights.ask(this.#queue.at(part).command, this, part, request, waitMs)
   }
 
-  #use (command: Command, tube: string | undefined): boolean {
-    if (tube === undefined) return this.#respondNow(responses.badFormat)
+  use (command: Command, tube: string | undefined): boolean {
+    if (tube === undefined) return this.badFormat()
     if (!this.#begin(command, 0, put | ownDelete)) return false
-    if (this.#rights?.allows('use', tube) === false) {
+    if (this.#rights?.allows(command, tube) === false) {
       // The client may have sent puts without waiting for this response. They must not go to the previous tube.
       this.#used = tube
-      return this.#respondNow(responses.notPermitted)
+      return this.respondNow(responses.notPermitted)
     }
-    if (!this.#host.tubes.hasCapacity(tube)) return this.#respondNow(responses.outOfMemory)
+    if (!this.#host.tubes.hasCapacity(tube)) return this.respondNow(responses.outOfMemory)
     this.#host.tubes.change(tube, 1, 0)
     this.#host.tubes.change(this.#referenced, -1, 0)
     this.#used = this.#referenced = tube
-    return this.#respondNow(Buffer.from(`USING ${tube}\r\n`))
+    return this.respondNow(Buffer.from(`USING ${tube}\r\n`))
   }
 
-  #watch (command: Command, tube: string | undefined): boolean {
-    if (tube === undefined) return this.#respondNow(responses.badFormat)
+  watch (command: Command, tube: string | undefined): boolean {
+    if (tube === undefined) return this.badFormat()
     if (!this.#begin(command, 0, put | ownDelete)) return false
-    if (this.#rights?.allows('watch', tube) === false) return this.#respondNow(responses.notPermitted)
+    if (this.#rights?.allows(command, tube) === false) return this.respondNow(responses.notPermitted)
     if (!this.#watched.includes(tube)) {
       if (this.#watched.length === watchedMax || !this.#host.tubes.hasCapacity(tube)) {
-        return this.#respondNow(responses.outOfMemory)
+        return this.respondNow(responses.outOfMemory)
       }
       this.#watched = [...this.#watched, tube]
       this.#host.tubes.change(tube, 0, 1)
@@ -440,12 +333,12 @@ export class Client implements JobRequester {
     return this.#respondWatching()
   }
 
-  #ignore (command: Command, tube: string | undefined): boolean {
-    if (tube === undefined) return this.#respondNow(responses.badFormat)
+  ignore (command: Command, tube: string | undefined): boolean {
+    if (tube === undefined) return this.badFormat()
     if (!this.#begin(command, 0, put | ownDelete)) return false
     const index = this.#watched.indexOf(tube)
     if (index !== -1) {
-      if (this.#watched.length === 1) return this.#respondNow(responses.notIgnored)
+      if (this.#watched.length === 1) return this.respondNow(responses.notIgnored)
       // The last tube moves into the gap, so that `list-tubes-watched` shows the same order as in beanstalkd.
       const watched = this.#watched.with(index, this.#watched.at(-1)!)
       watched.pop()
@@ -456,15 +349,14 @@ export class Client implements JobRequester {
   }
 
   #respondWatching (): true {
-    return this.#respondNow(Buffer.from(`WATCHING ${this.#watched.length}\r\n`))
+    return this.respondNow(Buffer.from(`WATCHING ${this.#watched.length}\r\n`))
   }
 
-  #respondLocally (command: Command, line: Line, text: () => string): boolean {
-    if (!line.isOver) return this.#respondNow(responses.badFormat)
-    return this.#begin(command, 0, put | ownDelete) && this.#respondNow(Buffer.from(text()))
+  show (command: Command, responseOf: (client: Client) => Uint8Array): boolean {
+    return this.#begin(command, 0, put | ownDelete) && this.respondNow(responseOf(this))
   }
 
-  #quit (): boolean {
+  quit (): boolean {
     if (this.#queue.count > 0) return false
     this.#connection.quit()
     return true
@@ -491,24 +383,28 @@ export class Client implements JobRequester {
     return true
   }
 
-  #open (name: Command['name']): number {
+  #open (command: Command): number {
     const part = this.#queue.open()
-    this.#queue.at(part).name = name
+    this.#queue.at(part).command = command
     return part
   }
 
   /** Queues a response that needs no request to the leader. */
-  #respondNow (response: Uint8Array): true {
+  respondNow (response: Uint8Array): true {
     this.#queue.add(response)
     this.#connection.dirty()
     return true
+  }
+
+  badFormat (): true {
+    return this.respondNow(responses.badFormat)
   }
 
   // ---- replies from the leader
 
   onReply (part: number, reply: Reply | undefined): void {
     const open = this.#queue.at(part)
-    const { name, memory } = open
+    const { command, memory } = open
     if (memory !== undefined) {
       this.#host.pool.release(memory)
       open.memory = undefined
@@ -517,13 +413,11 @@ export class Client implements JobRequester {
     if (errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) this.#respond(part, responses.notPermitted)
     else if (errorCode !== ErrorCode.NONE) {
       this.#recover(open)
-      this.#respond(
-        part,
-        name === 'put' && errorCode === ErrorCode.KAFKA_STORAGE_ERROR ? responses.outOfMemory : responses.internalError
-      )
+      const isFull = command.name === 'put' && errorCode === ErrorCode.KAFKA_STORAGE_ERROR
+      this.#respond(part, isFull ? responses.outOfMemory : responses.internalError)
     } else if (reply!.kind === 'jobs-claimed') {
       this.#claimed(part, open, (reply as JobsClaimed).jobs[0])
-    } else if (name === 'delete' && !(reply as JobDone).isDone && open.reservation !== undefined) {
+    } else if (command.name === 'delete' && !(reply as JobDone).isDone && open.reservation !== undefined) {
       // The reservation had expired. beanstalkd still deletes the job, unless another client has reserved it. The work
       // is done, so this must not cancel the job's flow.
       open.reservation = undefined
@@ -535,13 +429,13 @@ export class Client implements JobRequester {
         delayMs: 0,
         priority: -1,
         isLate: true,
-        retry: this.#retryToken()
+        retry: this.retryToken()
       }, 0)
     } else {
-      if (name === 'touch' && (reply as JobDone).isDone) {
+      if (command.name === 'touch' && (reply as JobDone).isDone) {
         this.#reservations.extend(open.reservation!, this.#host.port.now)
       }
-      writeResponse(this.#queue.write(part), name, reply!, this.#host)
+      command.respond!(this.#queue.write(part), reply as never, this.#host)
       this.#close(part)
     }
   }
@@ -553,7 +447,7 @@ export class Client implements JobRequester {
       else this.#reservations.add(job.id, open.token, job.ttrMs, now)
       this.#queue.write(part).job(words.reserved, job.id, job.body)
       this.#close(part)
-    } else if (open.name === 'reserve-job') this.#respond(part, responses.notFound)
+    } else if (open.command.name === 'reserve-job') this.#respond(part, responses.notFound)
     else if (!this.#mayWait) this.#respond(part, responses.timedOut)
     else if (this.#reservations.waitMs(now) <= 0) this.#respond(part, responses.deadlineSoon)
     else if (now >= open.endsMs) this.#respond(part, responses.timedOut)
@@ -564,16 +458,20 @@ export class Client implements JobRequester {
    * Handles a command that failed or whose outcome is unknown: releases any job that the command may have reserved, and
    * restores the reservation that it may have ended.
    */
-  #recover ({ name, token, reservation }: OpenCommand): void {
-    if (isClaim(name)) this.#abandon([token], false)
-    else if (reservation !== undefined && name !== 'touch') {
+  #recover ({ command, token, reservation }: OpenCommand): void {
+    if (isClaim(command)) this.#abandon([token], false)
+    else if (reservation !== undefined && command.name !== 'touch') {
       if (this.#hasLeft) this.#abandon([reservation.token], true)
       else this.#reservations.restore(reservation)
     }
   }
 
-  /** Identifies a request that has no reservation's token, because this broker repeats it with a new leader. */
-  #retryToken (): RetryToken {
+  nextToken (): number {
+    return this.#host.port.nextToken()
+  }
+
+  /** Returns a token by which a new leader recognises a repeated request about a job that is not reserved. */
+  retryToken (): RetryToken {
     return { sender: 'beanstalkd', sequence: this.#host.port.nextToken(), ageMs: 0, timeoutMs: 0 }
   }
 
@@ -591,14 +489,14 @@ export class Client implements JobRequester {
 
   #close (part: number): void {
     const open = this.#queue.at(part)
-    if (isReserve(open.name)) this.#host.metrics.add(metrics.jobWaits, -1)
+    if (isReserve(open.command)) this.#host.metrics.add(metrics.jobWaits, -1)
     open.reservation = undefined
     this.#queue.close(part)
     this.#connection.dirty()
   }
 }
 
-const isReserve = (name: Command['name']): boolean => name === 'reserve' || name === 'reserve-with-timeout'
-const isClaim = (name: Command['name']): boolean => isReserve(name) || name === 'reserve-job'
+const isReserve = ({ name }: Command): boolean => name === 'reserve' || name === 'reserve-with-timeout'
+const isClaim = (command: Command): boolean => isReserve(command) || command.name === 'reserve-job'
 /** The requester for requests whose reply is not needed. Unlike a message sent with `tell`, they are retried. */
 const ignoreReply: JobRequester = { onReply: () => {} }

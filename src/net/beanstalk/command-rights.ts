@@ -1,53 +1,18 @@
 /**
- * The right that each beanstalkd command needs, and the check on the way to the leader. A denied command gets
+ * Checks the right of a beanstalkd command before its request goes to the leader. A denied command gets
  * `NOT_PERMITTED`. A command that names a job's id gets `NOT_FOUND` instead, so that it does not reveal the job.
  */
-import { clusterResource, Operation, ResourceType, tubeResource } from '../../domain/acl.ts'
-import { ErrorCode } from '../../domain/error-code.ts'
-import type { Reply, RequestBody } from '../../runtime/actor.ts'
-import type { ClaimJobs, JobDone } from '../../actors/jobs/messages.ts'
+import { clusterResource, Operation, resourceText, ResourceType, tubeResource } from '../../domain/acl.ts'
+import { ErrorCode, errorName } from '../../domain/error-code.ts'
+import type { Reply } from '../../runtime/actor.ts'
+import { type JobDone, jobRequests } from '../../actors/jobs/messages.ts'
 import type { Audit } from '../../security/audit.ts'
 import type { Caller } from '../../security/caller.ts'
 import type { Rights } from '../gateway/rights.ts'
-import type { Command } from './commands.ts'
+import type { Command } from './command.ts'
 import type { JobRequestBody, JobRequester, JobsPort } from './jobs-port.ts'
-import { tubeChange } from './tube-change.ts'
 
-/**
- * An operation is needed on the tube that the command names or uses. The other rules are:
- * - `watched`: Read on one of the watched tubes. The others are skipped, as every client begins by watching `default`.
- * - `leader`: the leader decides, because only it knows the tubes; see actors/jobs/job-access.ts.
- * - `cluster`: Describe on the cluster.
- */
-type Rule = Operation | 'watched' | 'leader' | 'cluster' | 'none'
-
-const rules = {
-  put: Operation.Write,
-  watch: Operation.Read,
-  'peek-ready': Operation.Read,
-  'peek-delayed': Operation.Read,
-  'peek-buried': Operation.Read,
-  kick: Operation.Alter,
-  'pause-tube': Operation.Alter,
-  use: Operation.Describe,
-  'stats-tube': Operation.Describe,
-  reserve: 'watched',
-  'reserve-with-timeout': 'watched',
-  'reserve-job': 'leader',
-  peek: 'leader',
-  release: 'leader',
-  bury: 'leader',
-  touch: 'leader',
-  delete: 'leader',
-  'kick-job': 'leader',
-  'stats-job': 'leader',
-  'list-tubes': 'leader',
-  stats: 'cluster',
-  ignore: 'none',
-  'list-tube-used': 'none',
-  'list-tubes-watched': 'none',
-  quit: 'none'
-} as const satisfies Record<Command['name'], Rule>
+const claimRight = jobRequests['claim-jobs'].right
 
 const denied: JobDone = {
   kind: 'job-done',
@@ -76,15 +41,15 @@ export class CommandRights {
   }
 
   /** Checks a command that sends no request to the leader. */
-  allows (name: 'use' | 'watch', tube: string): boolean {
-    return this.#allows(name, rules[name], tube)
+  allows ({ name, right }: Command, tube: string): boolean {
+    return this.#allows(name, right as Operation, tube)
   }
 
-  /** As {@link JobsPort.ask}, for the command `name`. A denied request gets TOPIC_AUTHORIZATION_FAILED at once. */
-  ask (name: Command['name'], requester: JobRequester, part: number, request: JobRequestBody, waitMs: number): void {
-    const allowed = this.#apply(name, request)
+  /** As {@link JobsPort.ask}, for a command. A denied request gets TOPIC_AUTHORIZATION_FAILED at once. */
+  ask (command: Command, requester: JobRequester, part: number, request: JobRequestBody, waitMs: number): void {
+    const allowed = this.#apply(command, request)
     if (allowed === undefined) requester.onReply(part, denied)
-    else this.#parts.port.ask(this.#audited(name, allowed, requester), part, allowed, waitMs)
+    else this.#parts.port.ask(this.#audited(command, allowed, requester), part, allowed, waitMs)
   }
 
   /** Whether a reserve would now wait for other tubes than the last one does. */
@@ -94,49 +59,57 @@ export class CommandRights {
   }
 
   /** Returns the request to send, or undefined if it is denied. */
-  #apply (name: Command['name'], request: JobRequestBody): JobRequestBody | undefined {
-    const rule = rules[name]
+  #apply (command: Command, request: JobRequestBody): JobRequestBody | undefined {
+    const { name, right = jobRequests[request.kind].right } = command
     const caller = this.#caller
-    switch (rule) {
-      case 'none':
-        return request
-      case 'leader':
-        return { ...request, caller } as JobRequestBody
-      case 'cluster':
-        return this.#parts.rights.allows(caller, name, Operation.Describe, ResourceType.Cluster, clusterResource)
-          ? request
-          : undefined
-      case 'watched': {
-        const claim = request as RequestBody<ClaimJobs>
-        const tubes = this.#claimed = this.#readable(claim.tubes)
-        if (tubes.length > 0) return { ...claim, tubes, caller }
-        for (const tube of claim.tubes) this.#allows(name, Operation.Read, tube)
-        return undefined
-      }
-      default: {
-        const { tube } = request.kind === 'put-jobs' ? request.jobs[0]! : request as { readonly tube: string }
-        return this.#allows(name, rule, tube) ? request : undefined
-      }
+    if (right === 'internal') return undefined
+    if (right === 'cluster') {
+      const { rights } = this.#parts
+      return rights.allows(caller, name, Operation.Describe, ResourceType.Cluster, clusterResource)
+        ? request
+        : undefined
     }
+    if (request.kind === 'claim-jobs') {
+      // Every client begins by watching `default`, so a reserve skips the tubes that the client may not read.
+      const tubes = this.#claimed = this.#readable(request.tubes)
+      if (tubes.length > 0) return { ...request, tubes, caller }
+      for (const tube of request.tubes) this.#allows(name, claimRight, tube)
+      return undefined
+    }
+    if (right === 'by-leader' || tubeOf(request) === '') return { ...request, caller } as JobRequestBody
+    return this.#allows(name, right, tubeOf(request)) ? request : undefined
   }
 
-  #allows (name: Command['name'], operation: Operation, tube: string): boolean {
+  #allows (name: string, operation: Operation, tube: string): boolean {
     return this.#parts.rights.allows(this.#caller, name, operation, ResourceType.Topic, tubeResource(tube))
   }
 
   #readable (tubes: readonly string[]): readonly string[] {
     const { rights } = this.#parts
-    return tubes.filter(tube => rights.shows(this.#caller, Operation.Read, ResourceType.Topic, tubeResource(tube)))
+    return tubes.filter(tube => rights.shows(this.#caller, claimRight, ResourceType.Topic, tubeResource(tube)))
   }
 
-  /** Kicks and pauses are administrative changes. */
-  #audited (name: Command['name'], request: JobRequestBody, requester: JobRequester): JobRequester {
-    if (request.kind !== 'kick-jobs' && request.kind !== 'pause-tube') return requester
+  /** Returns a requester that also records an administrative change in the audit log, with its outcome. */
+  #audited ({ name: api, change }: Command, request: JobRequestBody, requester: JobRequester): JobRequester {
+    if (change === undefined) return requester
     return {
-      onReply: (part: number, reply: Reply | undefined) => {
-        this.#parts.audit.change(this.#caller, tubeChange(name, request, reply))
+      onReply: (part, reply) => {
+        const resource = resourceText(ResourceType.Topic, tubeResource(tubeOf(request)))
+        const detail = change(request as never)
+        this.#parts.audit.change(this.#caller, { api, resource, detail, failure: failureOf(reply) })
         requester.onReply(part, reply)
       }
     }
   }
+}
+
+/** Returns '' if the request selects a job by its id, or lists all tubes. The leader then checks the rights. */
+const tubeOf = (request: JobRequestBody): string =>
+  request.kind === 'put-jobs' ? request.jobs[0]!.tube : (request as { readonly tube: string }).tube
+
+function failureOf (reply: Reply | undefined): string | undefined {
+  if (reply === undefined || reply.kind === 'undeliverable') return errorName(ErrorCode.REQUEST_TIMED_OUT)
+  const { kind, errorCode, isDone } = reply as JobDone
+  if (errorCode !== ErrorCode.NONE) return errorName(errorCode)
+  return kind === 'job-done' && !isDone ? errorName(ErrorCode.RESOURCE_NOT_FOUND) : undefined
 }

@@ -18,6 +18,7 @@ import type { Logger } from '../../base/logging/logger.ts'
 import { NumberMap } from '../../base/collections/number-map.ts'
 import { type RandomSource, uint53 } from '../../base/prng.ts'
 import type { JobRequester, JobNotice, JobRequestBody, JobsPort } from './jobs-port.ts'
+import { dependsOnReferences } from './tube-references.ts'
 import type { Flushable, Gateway, TimeWaiter } from '../gateway/gateway.ts'
 import type { Requester } from '../gateway/requests-in-flight.ts'
 import { addressTo, type Leader, leaderOf } from '../gateway/partition-leaders.ts'
@@ -96,9 +97,8 @@ export class JobsLeader implements JobsPort, TimeWaiter {
   }
 
   ask (requester: JobRequester, part: number, request: JobRequestBody, waitMs: number): void {
-    if (request.kind === 'list-tubes' || request.kind === 'pause-tube') {
-      this.#afterReports(() => this.#begin(requester, part, request, waitMs))
-    } else this.#begin(requester, part, request, waitMs)
+    if (dependsOnReferences(request)) this.#afterReports(() => this.#begin(requester, part, request, waitMs))
+    else this.#begin(requester, part, request, waitMs)
   }
 
   /** Calls back when the leader has handled the tubes that this thread has sent so far, or cannot be reached. */

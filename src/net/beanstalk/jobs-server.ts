@@ -8,13 +8,14 @@
  */
 import type { ListenerConfig } from '../../config/listeners.ts'
 import type { Logger } from '../../base/logging/logger.ts'
-import { jobCommands, metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
+import { metrics, type Metric, type MetricRow } from '../../base/metrics/metrics.ts'
 import { anonymousCaller, originOf } from '../../security/caller.ts'
 import { type ConnectionCapacity, logClosed, rejectionOf, stopReason } from '../client-policy.ts'
 import { channelOf, type ClientSockets } from '../client-socket.ts'
 import { RateLimitedLogger } from '../rate-limited-logger.ts'
 import { Connection } from '../connection.ts'
 import { FramePool } from '../frame-pool.ts'
+import { countedCommands } from './commands.ts'
 import type { ConnectedClient } from '../gateway/client-reports.ts'
 import type { Throttle } from '../gateway/throttle.ts'
 import type { ProtocolServer } from '../gateway/gateway.ts'
@@ -37,7 +38,7 @@ const sharedReadBytes = 68 * 1024
  */
 const backlogShare = 4
 /** `stats` shows only the commands that beanstalkd's own statistics have, which come first. */
-const shownCommands = jobCommands.indexOf('reserve-job')
+const shownCommands = countedCommands.indexOf('reserve-job')
 
 /** `connectionsMax` limits the job clients of all threads together. */
 export interface JobsServerOptions extends ConnectionCapacity {
@@ -188,7 +189,7 @@ export class JobsServer implements ProtocolServer, SessionHost {
     const { total, process, uptimeSeconds } = this.#options
     return {
       ...process,
-      commands: jobCommands.slice(0, shownCommands).map((name, index) =>
+      commands: countedCommands.slice(0, shownCommands).map((name, index) =>
         [name, total(metrics.jobCommands, index)] as const
       ),
       jobsPut: total(metrics.jobsPut),

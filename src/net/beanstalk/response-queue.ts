@@ -1,11 +1,11 @@
 /** The commands in flight of one client. Responses may complete in any order, but are sent in command order. */
-import type { Command } from './commands.ts'
+import type { Command } from './command.ts'
 import { ResponseText } from './response-text.ts'
 import type { Reservation } from './reservations.ts'
 
 /** The state of a command that was sent to the leader. The objects are reused. */
 export class OpenCommand {
-  name: Command['name'] = 'put'
+  command!: Command
   id = 0
   token = 0
   reservation: Reservation | undefined

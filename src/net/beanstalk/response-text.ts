@@ -5,22 +5,16 @@ const line = (text: string): Uint8Array => Buffer.from(`${text}\r\n`)
 /** The responses without parameters. */
 export const responses = {
   badFormat: line('BAD_FORMAT'),
-  buried: line('BURIED'),
   deadlineSoon: line('DEADLINE_SOON'),
-  deleted: line('DELETED'),
   draining: line('DRAINING'),
   expectedCrlf: line('EXPECTED_CRLF'),
   internalError: line('INTERNAL_ERROR'),
   jobTooBig: line('JOB_TOO_BIG'),
-  kicked: line('KICKED'),
   notFound: line('NOT_FOUND'),
   notIgnored: line('NOT_IGNORED'),
   notPermitted: line('NOT_PERMITTED'),
   outOfMemory: line('OUT_OF_MEMORY'),
-  paused: line('PAUSED'),
-  released: line('RELEASED'),
   timedOut: line('TIMED_OUT'),
-  touched: line('TOUCHED'),
   unknownCommand: line('UNKNOWN_COMMAND')
 } as const
 

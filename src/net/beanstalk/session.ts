@@ -5,6 +5,7 @@
 import type { Connection, ConnectionOwner, FirstReceiver, Lender } from '../connection.ts'
 import type { Admission } from './admission.ts'
 import { Client, type ClientLine } from './client.ts'
+import { startCommand } from './commands.ts'
 import { Input, type InputOwner } from './input.ts'
 import { Line } from './line.ts'
 import type { ClientHost } from './client-host.ts'
@@ -90,7 +91,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     this.checkLine(bytes, start, end)
     if (this.#ignoresInput) return true
     const throttle = this.#admission?.throttle
-    if (throttle?.select('') !== true) return this.#client.takeLine(this.#line.reset(bytes, start, end))
+    if (throttle?.select('') !== true) return startCommand(this.#client, this.#line.reset(bytes, start, end))
     // The protocol cannot announce a throttle, so the command just waits.
     if (isPut(bytes, start)) throttle.holdIfExhausted('producer_byte_rate')
     else if (isRead(bytes, start)) {
@@ -99,7 +100,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
     }
     if (!throttle.admits()) return false
     const startedMs = throttle.beginWork()
-    const isTaken = this.#client.takeLine(this.#line.reset(bytes, start, end))
+    const isTaken = startCommand(this.#client, this.#line.reset(bytes, start, end))
     throttle.endWork(startedMs)
     return isTaken
   }
@@ -112,7 +113,7 @@ export class Session implements ConnectionOwner, FirstReceiver, InputOwner, Clie
   }
 
   takeLongLine (): void {
-    this.#client.takeLongLine()
+    this.#client.badFormat()
   }
 
   takeBody (memory: Uint8Array, size: number, isEnded: boolean): void {

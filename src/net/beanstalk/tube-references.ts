@@ -2,7 +2,7 @@
  * Counts the clients of a thread that use or watch each tube. The counts are sent to the leader, because a tube exists
  * as long as a client refers to it.
  */
-import type { JobsPort } from './jobs-port.ts'
+import type { JobRequestBody, JobsPort } from './jobs-port.ts'
 
 /**
  * Limits the rate of updates to the leader. Each update lists all tubes, so updates are spaced to send at most this
@@ -13,6 +13,9 @@ const tubesPerMs = 16
 const tubesMax = 100_000
 /** The tube that always exists. */
 const defaultTube = 'default'
+
+/** Whether a request must find the tubes that have no jobs, and exist only because clients refer to them. */
+export const dependsOnReferences = ({ kind }: JobRequestBody): boolean => kind === 'list-tubes' || kind === 'pause-tube'
 
 export class TubeReferences {
   readonly #port: JobsPort

@@ -37,6 +37,8 @@ export interface PageOptions {
   readonly topicMetrics: SharedArrayBuffer
   /** Returns the sum of a metric over all threads. */
   readonly total: (metric: Metric) => number
+  /** Loads the names of the beanstalkd commands, in the order of their counters. */
+  readonly jobCommands: () => Promise<readonly string[]>
 }
 
 export class BrokerPages implements HttpPages {
@@ -92,7 +94,9 @@ export class BrokerPages implements HttpPages {
     const isController = metadata.cluster.controller === broker.nodeId
     const slots = orderedSlots(isController ? metadata.topics() : [], config.metricsTopics)
     const partitions = { ...this.ownPartitions(), offline: offlinePartitions(metadata.cluster, metadata.topics()) }
-    return await metricsPage(counters, apiName, {
+    const commands = await this.#options.jobCommands()
+    const names = { api: apiName, command: (index: number) => commands[index] }
+    return await metricsPage(counters, names, {
       version,
       isController,
       knowsController: metadata.cluster.controller !== noNode,

@@ -39,6 +39,9 @@ export interface BrokerFacts {
   readonly sampled: readonly Gauge[]
 }
 
+/** Names the values of labels that are counted by number. A number without a name is shown only if it was counted. */
+type LabelNames = Readonly<Record<string, (value: number) => string | undefined>>
+
 export interface MetricsPage {
   readonly contentType: string
   readonly text: string
@@ -48,12 +51,10 @@ export interface MetricsPage {
  * Returns the current metrics. `ringmq_NAME` is the sum over all threads. For a per-thread metric, `ringmq_thread_NAME`
  * has each thread's value under the label `thread` (`main`, then the reactors from 0). Labelled counters start at zero,
  * so that monitoring sees their first increase.
- *
- * @param apiName  returns the name of the API with this key; keys without a name are shown only if they were counted
  */
 export async function metricsPage (
   shared: SharedArrayBuffer,
-  apiName: (key: number) => string | undefined,
+  names: LabelNames,
   facts: BrokerFacts
 ): Promise<MetricsPage> {
   const { Registry } = await import('prom-client')
@@ -77,7 +78,7 @@ export async function metricsPage (
       name,
       metric.kind,
       metric.help,
-      metric.kind === 'histogram' ? histogramSamples(metric, name, rows) : sumSamples(metric, rows, apiName)
+      metric.kind === 'histogram' ? histogramSamples(metric, name, rows) : sumSamples(metric, rows, names)
     )
     if (metric.perThread) {
       add(`ringmq_thread_${metric.name}`, metric.kind, `${metric.help}, by thread`, threadSamples(metric, rows))
@@ -153,16 +154,12 @@ export async function metricsPage (
 const sum = (metric: Metric, rows: readonly MetricRow[], index: number): number =>
   rows.reduce((total, row) => total + row.at(metric, index), 0)
 
-function sumSamples (
-  metric: Metric,
-  rows: readonly MetricRow[],
-  apiName: (key: number) => string | undefined
-): Sample[] {
+function sumSamples (metric: Metric, rows: readonly MetricRow[], names: LabelNames): Sample[] {
   const { label } = metric
   if (metric.isMax) return [{ labels: {}, value: Math.max(...rows.map(row => row.at(metric))) }]
   if (label === undefined) return [{ labels: {}, value: sum(metric, rows, 0) }]
   return label.values.flatMap((text, index) => {
-    const name = label.name === 'api' ? apiName(Number(text)) : text
+    const name = label.name in names ? names[label.name]!(Number(text)) : text
     const value = sum(metric, rows, index)
     return name === undefined && value === 0 ? [] : [{ labels: { [label.name]: name ?? text }, value }]
   })

@@ -35,16 +35,7 @@ import {
 } from './requests/groups/groups.ts'
 import { handleHalfCheck } from './requests/pending/half-check.ts'
 import { handleHalfState } from './requests/pending/halves.ts'
-import { handleJobChildren, handleJobWait } from './requests/jobs/job-statuses.ts'
-import {
-  handleJobCancel,
-  handleJobFind,
-  handleJobFinish,
-  handleJobLimits,
-  handleJobPut,
-  handleJobReserve,
-  handleJobTubes
-} from './requests/jobs/jobs.ts'
+import { jobRoutes } from './requests/jobs/jobs.ts'
 import { handleListTransactions } from './requests/transactions/list-transactions.ts'
 import { handleDescribeBroker } from './requests/admin/describe-broker.ts'
 import { handleAlterReplicaLogDirs, handleDescribeLogDirs } from './requests/admin/log-dirs.ts'
@@ -168,15 +159,7 @@ export const routes: Routes = {
   describeTransactions: handleDescribeTransactions,
   listTransactions: handleListTransactions,
   findCoordinator: handleFindCoordinator,
-  jobPut: handleJobPut,
-  jobReserve: handleJobReserve,
-  jobFinish: handleJobFinish,
-  jobFind: handleJobFind,
-  jobTubes: handleJobTubes,
-  jobWait: handleJobWait,
-  jobLimits: handleJobLimits,
-  jobChildren: handleJobChildren,
-  jobCancel: handleJobCancel,
+  ...Object.fromEntries(Object.entries(jobRoutes).map(([name, { handle }]) => [name, handle])),
   scheduleSet: handleScheduleSet,
   scheduleDelete: handleScheduleDelete,
   scheduleList: handleScheduleList,

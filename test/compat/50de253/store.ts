@@ -3,7 +3,7 @@ import { assignmentBytes, subscriptionBytes } from '../../../src/client/consumer
 import { addOffsetsToTxn } from '../../../src/protocol/apis/add-offsets-to-txn.ts'
 import { addPartitionsToTxn } from '../../../src/protocol/apis/add-partitions-to-txn.ts'
 import { initProducerId } from '../../../src/protocol/apis/init-producer-id.ts'
-import { jobTubes } from '../../../src/protocol/apis/job-tubes.ts'
+import { jobTubes } from '../../../src/protocol/apis/jobs.ts'
 import { joinGroup } from '../../../src/protocol/apis/join-group.ts'
 import { offsetCommit } from '../../../src/protocol/apis/offset-commit.ts'
 import { produce } from '../../../src/protocol/apis/produce.ts'

@@ -30,7 +30,7 @@ t.test('the page sums threads and shows them', async t => {
   second.observe(metrics.groupCommitBytes, 5000000)
   const { text, contentType } = await metricsPage(
     shared,
-    key => key === 0 ? 'produce' : key === 1 ? 'fetch' : undefined,
+    { api: key => ['produce', 'fetch'][key], command: index => ['put'][index] },
     facts
   )
   t.match(contentType, /^text\/plain/)
@@ -58,6 +58,7 @@ t.test('the page sums threads and shows them', async t => {
     'ringmq_group_commit_bytes_sum 5002000',
     'ringmq_group_commit_bytes_count 2'
   ]) t.ok(lines.has(line), line)
+  t.same(text.match(/^ringmq_job_commands_total.*/gm), ['ringmq_job_commands_total{command="put"} 0'])
   t.match(text, /^process_cpu_user_seconds_total \d/m)
   t.match(text, /^process_resident_memory_bytes \d/m)
   t.equal(
@@ -68,7 +69,7 @@ t.test('the page sums threads and shows them', async t => {
 })
 
 t.test('every line is Prometheus text', async t => {
-  const { text } = await metricsPage(createMetrics(2), () => undefined, facts)
+  const { text } = await metricsPage(createMetrics(2), {}, facts)
   for (const line of text.trim().split('\n')) t.match(line, /^(# (HELP|TYPE) \w+ .+|\w+(\{\w+="[^"]*"\})? [-+.\de]+|)$/)
 })
 
@@ -84,7 +85,7 @@ t.test('consumer groups: names of users are escaped; a sum needs all partitions'
     ],
     omitted: 2
   } as GroupLags
-  const { text } = await metricsPage(createMetrics(1), () => undefined, { ...facts, groups })
+  const { text } = await metricsPage(createMetrics(1), {}, { ...facts, groups })
   t.same(text.split('\n').filter(line => line.startsWith('ringmq_consumergroup')), [
     'ringmq_consumergroup_current_offset{consumergroup="a \\"b\\"\\\\\\n{c}",topic="orders",partition="0"} 7',
     'ringmq_consumergroup_current_offset{consumergroup="a \\"b\\"\\\\\\n{c}",topic="orders",partition="1"} 7',
@@ -122,7 +123,7 @@ t.test('tubes of the job queue', async t => {
     pauseLeftMs: 11
   }
   const tubes = { tubes: [{ name: 'a"b', ...counts }, { name: 'c', ...counts, pauseLeftMs: 0 }], omitted: 2 }
-  const { text } = await metricsPage(createMetrics(1), () => undefined, { ...facts, tubes })
+  const { text } = await metricsPage(createMetrics(1), {}, { ...facts, tubes })
   const lines = text.split('\n').filter(line => line.startsWith('ringmq_tube'))
   t.same(lines.filter(line => !line.includes('"c"')), [
     'ringmq_tube_ready{tube="a\\"b"} 2',
@@ -144,10 +145,7 @@ t.test('tubes of the job queue', async t => {
 
   const limits = { concurrency: 0, keyConcurrency: 2, rate: 5, perMs: 1000, burst: 0, attemptsMax: 3 }
   const limited = { name: 'd', ...counts, limits, heldBy: 'rate' as const, keys: 12, keysAtLimit: 13, exhausted: 14 }
-  const page = await metricsPage(createMetrics(1), () => undefined, {
-    ...facts,
-    tubes: { tubes: [limited], omitted: 0 }
-  })
+  const page = await metricsPage(createMetrics(1), {}, { ...facts, tubes: { tubes: [limited], omitted: 0 } })
   t.same(page.text.match(/^ringmq_tube_(limited|at|keys|exhausted).*$/gm), [
     'ringmq_tube_limited{tube="d"} 1',
     'ringmq_tube_at_concurrency_limit{tube="d"} 0',

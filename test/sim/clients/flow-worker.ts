@@ -3,7 +3,7 @@
  * forgets the others. It repeats a request that had no response, and now and then one that had.
  */
 import { ErrorCode } from '../../../src/domain/error-code.ts'
-import { jobFinish } from '../../../src/protocol/apis/job-finish.ts'
+import { jobFinish } from '../../../src/protocol/apis/jobs.ts'
 import type { Invariant } from '../invariant.ts'
 import type { JobHeld } from '../job-observations.ts'
 import { resultOf, type Verdict } from '../workflow-observations.ts'

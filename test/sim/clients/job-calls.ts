@@ -1,7 +1,7 @@
 /** How the clients of a job queue send their requests and reserve jobs. */
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { AnyApi, RequestToWrite } from '../../../src/protocol/api.ts'
-import { jobReserve } from '../../../src/protocol/apis/job-reserve.ts'
+import { jobReserve } from '../../../src/protocol/apis/jobs.ts'
 import type { Invariant } from '../invariant.ts'
 import type { JobHeld } from '../job-observations.ts'
 import type { Ledger } from './ledger.ts'

@@ -4,8 +4,7 @@
  */
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import type { RequestToWrite, ResponseToRead } from '../../../src/protocol/api.ts'
-import { jobCancel } from '../../../src/protocol/apis/job-cancel.ts'
-import { jobPut } from '../../../src/protocol/apis/job-put.ts'
+import { jobCancel, jobPut } from '../../../src/protocol/apis/jobs.ts'
 import { cancellations } from '../../../src/protocol/jobs.ts'
 import type { JobCalls, JobCallsOptions } from './job-calls.ts'
 import type { SimClient } from './sim-client.ts'

@@ -4,9 +4,7 @@
  */
 import { ErrorCode } from '../../../src/domain/error-code.ts'
 import { jobsTopic } from '../../../src/domain/internal-topics.ts'
-import { jobFinish } from '../../../src/protocol/apis/job-finish.ts'
-import { jobPut } from '../../../src/protocol/apis/job-put.ts'
-import { jobTubes } from '../../../src/protocol/apis/job-tubes.ts'
+import { jobFinish, jobPut, jobTubes } from '../../../src/protocol/apis/jobs.ts'
 import type { JobHeld } from '../job-observations.ts'
 import type { JobsShape } from '../swarm.ts'
 import { JobCalls, type JobCallsOptions, to } from './job-calls.ts'

@@ -184,7 +184,7 @@ export const workflows: readonly Mutation[] = [
     scenario: 'flow-failovers',
     seed: 1,
     inject: () => override(Tubes.prototype, 'take', () =>
-      function (this: Tubes<unknown>, row) {
+      function (this: Tubes, row) {
         this.pick(row)
       })
   },

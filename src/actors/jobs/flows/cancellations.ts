@@ -9,7 +9,7 @@ import type { JobParts } from '../job-parts.ts'
 
 const cancelsPerTurn = 4096
 
-export interface CancellationsOptions extends JobParts {
+export interface CancellationsOptions extends JobParts<'busy' | 'tables' | 'time' | 'entries'> {
   readonly changes: JobChanges
 }
 
@@ -24,25 +24,25 @@ export class Cancellations {
 
   /** Whether {@link processDue} has work to do. */
   get isDue (): boolean {
-    return this.#doomed.size > 0 || this.#options.debounces().toCancel.size > 0
+    return this.#doomed.size > 0 || this.#options.tables.debounces.toCancel.size > 0
   }
 
   /** Called when an unreserved, unfinished job was placed. A reserved job is left to its worker. */
   placed (row: number): void {
-    const flows = this.#options.flows()
-    if (flows.has(row) && flows.isDoomed(row)) this.#doomed.add(this.#options.rows().id(row))
+    const flows = this.#options.tables.flows
+    if (flows.has(row) && flows.isDoomed(row)) this.#doomed.add(this.#options.tables.rows.id(row))
   }
 
   processDue (out: Outbox): void {
     if (!this.isDue) return
     // These cannot wait for a later turn, or a successor could finish first. The puts in flight bound their number.
-    this.#cancel(this.#options.debounces().toCancel, Infinity, out)
+    this.#cancel(this.#options.tables.debounces.toCancel, Infinity, out)
     this.#cancel(this.#doomed, cancelsPerTurn, out)
   }
 
   #cancel (ids: Set<number>, limit: number, out: Outbox): void {
-    const { busy, changes, entries, dateMs } = this.#options
-    const rows = this.#options.rows()
+    const { busy, changes, entries, time } = this.#options
+    const rows = this.#options.tables.rows
     let left = limit
     for (const id of ids) {
       if (left-- === 0) return
@@ -51,7 +51,7 @@ export class Cancellations {
       if (rows.state(row) !== RowState.job && rows.state(row) !== RowState.buried) continue
       if (busy.has(row)) busy.wait(row, () => ids.add(id))
       else changes.cancel(row)
-      if (entries.isOverdue) entries.flush(dateMs(), out)
+      if (entries.isOverdue) entries.flush(time.dateMs, out)
     }
   }
 

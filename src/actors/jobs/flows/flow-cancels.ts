@@ -6,28 +6,26 @@ import { Operation, tubeResource } from '../../../domain/acl.ts'
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { RowState } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { Claim } from '../queue/claims.ts'
 import { DueRows } from '../queue/due-rows.ts'
 import type { JobChanges } from '../queue/job-changes.ts'
 import type { JobParts } from '../job-parts.ts'
 import type { CancelJob, JobCancelled } from '../messages.ts'
 import type { Receipts } from '../queue/receipts.ts'
-import type { ResultsHost } from './results.ts'
 import type { Statuses } from './statuses.ts'
-import type { Tubes } from '../queue/tubes.ts'
 
 const expiriesPerTurn = 4096
 /** The delay before an expiry that has met a busy row is tried again. */
 const busyMs = 100
 
-export interface FlowCancelsOptions extends JobParts, ResultsHost {
-  readonly tubes: () => Tubes<Claim>
+type Parts = JobParts<'replica' | 'busy' | 'access' | 'tables' | 'time' | 'responses' | 'entries' | 'guardedDateMs'>
+export interface FlowCancelsOptions extends Parts {
   readonly changes: JobChanges
   readonly receipts: Receipts
   readonly statuses: Statuses
 }
 
 export class FlowCancels {
+  readonly handlers = { 'cancel-job': this.handle.bind(this) }
   /** The buried jobs with `keepFailedMs`. */
   expiring = new DueRows()
   readonly #options: FlowCancelsOptions
@@ -44,18 +42,12 @@ export class FlowCancels {
   }
 
   handle (request: CancelJob, out: Outbox): void {
-    const { replica, busy, access, rows, debounces, statuses, receipts, responses } = this.#options
-    const { id, correlation } = request
+    const { replica, busy, access, tables, statuses, receipts, responses } = this.#options
+    const { id } = request
     const respond = (found: JobCancelled['found'], tube: string): void =>
-      responses.send<JobCancelled>(request, {
-        kind: 'job-cancelled',
-        correlation,
-        errorCode: ErrorCode.NONE,
-        found,
-        tube
-      }, out)
+      responses.succeed(request, { found, tube }, out)
     const row = statuses.rowOf(id)
-    const tube = row === -1 ? '' : rows().jobs!.tube(row)
+    const tube = row === -1 ? '' : tables.rows.jobs!.tube(row)
     if (row === -1 || !access.allows(request, 'jobCancel', Operation.Delete, tube)) {
       if (row === -1 || !access.shows(request, Operation.Describe, tube)) {
         return responses.confirm(out, () => respond('unknown', ''))
@@ -63,7 +55,7 @@ export class FlowCancels {
       const text = `cancelling job ${id} needs Delete on ${tubeResource(tube)}`
       return responses.reject(request, ErrorCode.TOPIC_AUTHORIZATION_FAILED, out, text)
     }
-    if (rows().state(row) === RowState.done || debounces().isReplaced(row)) return respond('finished', tube)
+    if (tables.rows.state(row) === RowState.done || tables.debounces.isReplaced(row)) return respond('finished', tube)
     const reach = this.#reachOf(row)
     if (typeof reach === 'number') return busy.wait(reach, () => this.handle(request, out))
     if (!replica.canAppend) return responses.fail(request, out)
@@ -73,7 +65,7 @@ export class FlowCancels {
 
   /** Called when a job was placed. The due time of a buried job is that of its burial. */
   placed (row: number): void {
-    const rows = this.#options.rows()
+    const rows = this.#options.tables.rows
     const keepFailedMs = rows.state(row) === RowState.buried ? rows.optional.number(row, 'keepFailedMs') : 0
     if (keepFailedMs === 0) this.expiring.delete(row)
     else this.expiring.set(row, rows.due(row) + keepFailedMs)
@@ -97,32 +89,32 @@ export class FlowCancels {
   }
 
   get #dateMs (): number {
-    return this.#options.guardedDateMs(this.#options.now())
+    return this.#options.guardedDateMs(this.#options.time.now)
   }
 
   /** Returns the rows to cancel, beginning with this one, or a busy row for which the cancellation must wait first. */
   #reachOf (row: number): number[] | number {
-    const { busy, rows, flows, debounces } = this.#options
+    const { busy, tables } = this.#options
     if (busy.has(row)) return row
-    const predecessor = debounces().predecessorOf(row)
+    const predecessor = tables.debounces.predecessorOf(row)
     if (busy.has(predecessor)) return predecessor
-    const reach = flows().reachOf(row)
+    const reach = tables.flows.reachOf(row)
     // Two cancellations that each held a part of a flow would wait for each other.
-    const shared = reach.find(other => this.#origins.has(rows().id(other)))
-    return shared === undefined ? reach : this.#origins.get(rows().id(shared))!
+    const shared = reach.find(other => this.#origins.has(tables.rows.id(other)))
+    return shared === undefined ? reach : this.#origins.get(tables.rows.id(shared))!
   }
 
   #cancel (reach: readonly number[], out: Outbox, writeReceipt?: () => void): void {
-    const { replica, busy, rows, tubes, entries, changes, dateMs } = this.#options
-    const ids = reach.map(row => rows().id(row))
+    const { replica, busy, tables, entries, changes, time } = this.#options
+    const ids = reach.map(row => tables.rows.id(row))
     const held: number[] = []
     let left = ids.length
     const hold = (id: number): void => {
-      const row = rows().find(id)
-      if (row !== -1 && rows().state(row) !== RowState.done) {
+      const row = tables.rows.find(id)
+      if (row !== -1 && tables.rows.state(row) !== RowState.done) {
         if (busy.has(row)) return busy.wait(row, () => hold(id))
         busy.add(row)
-        tubes().pick(row)
+        tables.tubes.pick(row)
         held.push(row)
       }
       if (--left > 0) return
@@ -131,7 +123,7 @@ export class FlowCancels {
         writeReceipt?.()
         for (const row of held) changes.cancel(row)
       })
-      if (entries.isOverdue && replica.canAppend) entries.flush(dateMs(), out)
+      if (entries.isOverdue && replica.canAppend) entries.flush(time.dateMs, out)
       out.turnEnd()
     }
     for (const id of ids) this.#origins.set(id, reach[0]!)

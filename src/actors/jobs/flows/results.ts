@@ -35,17 +35,8 @@ export interface Ending extends Pick<FinishJob, 'token' | 'result' | 'resultDrop
   readonly lastError?: string | undefined
 }
 
-/** The state of the partition's disk and clock, on which keeping results depends. */
-export interface ResultsHost {
-  /** Whether the disk has space only for ending reservations. */
-  readonly isDiskFull: () => boolean
-  /** Whether the remaining space is needed to reserve jobs and to free old segments. */
-  readonly isDiskLow: () => boolean
-  /** Returns the date, ignoring an unconfirmed forward jump, because an expired result cannot be restored. */
-  readonly guardedDateMs: (now: number) => number
-}
-
-export interface ResultsOptions extends JobParts, ResultsHost {
+type Parts = JobParts<'busy' | 'jobLimits' | 'tables' | 'time' | 'entries' | 'isDiskLow' | 'guardedDateMs'>
+export interface ResultsOptions extends Parts {
   /** Called when a done job's row is gone. */
   readonly removed: (id: number, tube: string, outcome: JobOutcome, hadResult: boolean) => void
 }
@@ -75,7 +66,7 @@ export class Results {
 
   constructor (options: ResultsOptions) {
     this.#options = options
-    this.#expiring = new ExpiringRows(options.rows)
+    this.#expiring = new ExpiringRows(() => options.tables.rows)
   }
 
   /** The size of all results. */
@@ -88,24 +79,24 @@ export class Results {
   }
   /** The time until {@link processDue} has work to do. */
   get waitMs (): number {
-    return Math.min(this.#datedWaitMs, this.#misdated.nextDue - this.#options.now())
+    return Math.min(this.#datedWaitMs, this.#misdated.nextDue - this.#options.time.now)
   }
   get #datedWaitMs (): number {
     const { soonest } = this.#expiring
     if (soonest === -1) return Infinity
-    return this.#isOverBudget ? 0 : Math.ceil(this.#options.rows().due(soonest) / sweepMs) * sweepMs - this.#dateMs
+    return this.#isOverBudget ? 0 : Math.ceil(this.#options.tables.rows.due(soonest) / sweepMs) * sweepMs - this.#dateMs
   }
 
   /** Whether the job keeps its row when it ends. */
   keeps (row: number): boolean {
-    const { rows, flows } = this.#options
-    return rows().optional.number(row, 'keepMs') > 0 || (flows().has(row) && flows().isNeeded(row))
+    const { tables } = this.#options
+    return tables.rows.optional.number(row, 'keepMs') > 0 || (tables.flows.has(row) && tables.flows.isNeeded(row))
   }
 
   /** Writes the entry that makes a job done. Ending a reservation must always work, so the result may be dropped. */
   store (row: number, ending: Ending, committed: () => void): void {
-    const { entries, dateMs, jobLimits, isDiskLow } = this.#options
-    const rows = this.#options.rows()
+    const { entries, time, jobLimits, isDiskLow } = this.#options
+    const rows = this.#options.tables.rows
     const { outcome, token, result: wanted = noResult, lastError } = ending
     const isDropped = ending.resultDropped === true ||
       (wanted.length > 0 && (isDiskLow() || this.#neededBytes + wanted.length > jobLimits.resultsBytesMax))
@@ -135,7 +126,7 @@ export class Results {
       optional
     }
     this.#neededBytes += length
-    entries.overwrite(row, columns, result, dateMs(), () => {
+    entries.overwrite(row, columns, result, time.dateMs, () => {
       this.#neededBytes -= length
       if (isDropped) this.totals.dropped++
       committed()
@@ -147,7 +138,7 @@ export class Results {
 
   /** Returns the size of a done job's result. */
   sizeOf (row: number): number {
-    return this.#options.rows().bodyBytes(row) - bodyHeadBytes
+    return this.#options.tables.rows.bodyBytes(row) - bodyHeadBytes
   }
 
   /** Returns a done job's result, or undefined if it must be read from the log. */
@@ -157,13 +148,14 @@ export class Results {
 
   /** Whether the row is a done job whose time is over, and which only waits for its removal. */
   isExpired (row: number): boolean {
-    const { rows, flows } = this.#options
-    return rows().state(row) === RowState.done && rows().due(row) <= this.#dateMs && !flows().isNeeded(row)
+    const { tables } = this.#options
+    return tables.rows.state(row) === RowState.done && tables.rows.due(row) <= this.#dateMs &&
+      !tables.flows.isNeeded(row)
   }
 
   /** Places a done job. Call it again when its flow may no longer need it. */
   place (row: number): void {
-    const status = this.#options.flows().isNeeded(row) ? Status.needed : Status.expiring
+    const status = this.#options.tables.flows.isNeeded(row) ? Status.needed : Status.expiring
     if (this.#statuses[row] === status) return
     if (row >= this.#statuses.length) this.#resize()
     this.#takeOut(row)
@@ -186,11 +178,11 @@ export class Results {
 
   /** Removes the jobs that have expired, and then the oldest while results exceed their budget. */
   processDue (): void {
-    const { busy, now } = this.#options
+    const { busy, time } = this.#options
     if (this.#expiring.count > 0) this.#watchClock()
     for (let left = removalsPerTurn; left > 0 && this.waitMs <= 0; left--) {
       const { soonest, oldest } = this.#expiring
-      const isMisdated = this.#misdated.nextDue <= now()
+      const isMisdated = this.#misdated.nextDue <= time.now
       const isEvicting = !isMisdated && this.#isOverBudget && !this.isExpired(soonest)
       const row = isMisdated ? this.#misdated.first : isEvicting ? oldest : soonest
       if (busy.has(row)) {
@@ -208,7 +200,7 @@ export class Results {
   /** Writes the entry that removes a done job, which must have none in flight. */
   remove (row: number): void {
     const { entries, removed } = this.#options
-    const rows = this.#options.rows()
+    const rows = this.#options.tables.rows
     const jobs = rows.jobs!
     const id = rows.id(row)
     const tube = jobs.tube(row)
@@ -234,12 +226,12 @@ export class Results {
 
   /** Releases memory after a burst. */
   shrink (): void {
-    this.#misdated.shrink(this.#options.rows().end)
-    if (this.#statuses.length > 2 * this.#options.rows().end) this.#resize()
+    this.#misdated.shrink(this.#options.tables.rows.end)
+    if (this.#statuses.length > 2 * this.#options.tables.rows.end) this.#resize()
   }
 
   stop (): void {
-    this.#expiring = new ExpiringRows(this.#options.rows)
+    this.#expiring = new ExpiringRows(() => this.#options.tables.rows)
     this.#misdated = new DueRows()
     this.#resize(0)
     this.#bytes = this.#neededBytes = 0
@@ -248,7 +240,7 @@ export class Results {
   }
 
   get #dateMs (): number {
-    return this.#options.guardedDateMs(this.#options.now())
+    return this.#options.guardedDateMs(this.#options.time.now)
   }
 
   get #isOverBudget (): boolean {
@@ -259,7 +251,7 @@ export class Results {
   /** Checks the dates of all jobs if the clock was set back. */
   #watchClock (): void {
     const dateMs = this.#dateMs
-    const offsetMs = dateMs - this.#options.now()
+    const offsetMs = dateMs - this.#options.time.now
     const isSetBack = offsetMs < this.#clockOffsetMs - skewMsMax
     if (isSetBack || offsetMs > this.#clockOffsetMs) this.#clockOffsetMs = offsetMs
     if (!isSetBack) return
@@ -268,10 +260,10 @@ export class Results {
 
   #checkDate (row: number, dateMs: number): void {
     if (this.#statuses[row] !== Status.expiring) return
-    const { rows, now } = this.#options
-    const keepMs = rows().optional.number(row, 'keepMs')
-    if (rows().due(row) - keepMs <= dateMs + skewMsMax || this.#misdated.has(row)) return
-    this.#misdated.set(row, now() + keepMs + sweepMs)
+    const { tables, time } = this.#options
+    const keepMs = tables.rows.optional.number(row, 'keepMs')
+    if (tables.rows.due(row) - keepMs <= dateMs + skewMsMax || this.#misdated.has(row)) return
+    this.#misdated.set(row, time.now + keepMs + sweepMs)
   }
 
   #takeOut (row: number): void {
@@ -284,7 +276,7 @@ export class Results {
     this.#misdated.delete(row)
   }
 
-  #resize (size = 2 ** Math.ceil(Math.log2(this.#options.rows().end))): void {
+  #resize (size = 2 ** Math.ceil(Math.log2(this.#options.tables.rows.end))): void {
     this.#statuses = copied(this.#statuses, new Uint8Array(size))
     this.#sizes = copied(this.#sizes, new Uint32Array(size))
     this.#expiring.resize(size)

@@ -47,11 +47,13 @@ export class StatusPage {
   }
 }
 
-export interface StatusesOptions extends JobParts {
+type Parts = JobParts<'replica' | 'access' | 'tables' | 'time' | 'responses' | 'bodies' | 'histories' | 'progress'>
+export interface StatusesOptions extends Parts {
   readonly results: Results
 }
 
 export class Statuses {
+  readonly handlers = { 'find-statuses': this.handle.bind(this), 'list-children': this.handle.bind(this) }
   readonly #unreadable: UnreadableResults
   readonly #options: StatusesOptions
 
@@ -61,7 +63,7 @@ export class Statuses {
   }
 
   handle (request: FindStatuses | ListChildren, out: Outbox): void {
-    this.#options.confirm(out, () => {
+    this.#options.responses.confirm(out, () => {
       if (request.kind === 'find-statuses') this.#list(request, out)
       else this.#listChildren(request, out)
     })
@@ -70,14 +72,14 @@ export class Statuses {
   /** Returns the row of a job, or -1 if it does not exist, has expired, or the client may not read it. */
   find (request: StatusRequest, id: number): number {
     const row = this.rowOf(id)
-    return row === -1 || !this.mayRead(request, this.#options.rows().jobs!.tube(row)) ? -1 : row
+    return row === -1 || !this.mayRead(request, this.#options.tables.rows.jobs!.tube(row)) ? -1 : row
   }
 
   /** Returns the row of a job, or -1 if it does not exist or only waits for its removal. */
   rowOf (id: number): number {
-    const { rows, results, debounces } = this.#options
-    const row = findJob(rows(), id)
-    return row === -1 || results.isExpired(row) || (debounces().isReplaced(row) && !results.keeps(row)) ? -1 : row
+    const { tables, results } = this.#options
+    const row = findJob(tables.rows, id)
+    return row === -1 || results.isExpired(row) || (tables.debounces.isReplaced(row) && !results.keeps(row)) ? -1 : row
   }
 
   mayRead (request: StatusRequest, tube: string): boolean {
@@ -90,31 +92,31 @@ export class Statuses {
   }
 
   stateOf (row: number): JobState {
-    const { rows, flows, debounces, dateMs } = this.#options
-    const state = rows().state(row)
+    const { tables, time } = this.#options
+    const state = tables.rows.state(row)
     if (state === RowState.done) return 'done'
     if (state === RowState.reserved) return 'reserved'
-    const held = flows().heldAs(row) ?? debounces().heldAs(row)
+    const held = tables.flows.heldAs(row) ?? tables.debounces.heldAs(row)
     if (held === 'replaced') return 'done'
     return held ??
-      (state === RowState.buried ? 'buried' : rows().due(row) > dateMs() ? 'delayed' : 'ready')
+      (state === RowState.buried ? 'buried' : tables.rows.due(row) > time.dateMs ? 'delayed' : 'ready')
   }
 
   /** Returns the job's last error. The leader's memory has it if it could not be stored. */
   lastErrorOf (row: number): string | undefined {
-    const rows = this.#options.rows()
+    const rows = this.#options.tables.rows
     const stored = rows.optional.text(row, 'lastError')
     return stored === '' ? this.#options.histories.find(rows.id(row))?.lastError : stored
   }
 
   /** Adds the status of a job that the client may read. */
   describe (request: StatusRequest, row: number, page: StatusPage): void {
-    const { flows, progress, results, access } = this.#options
-    const rows = this.#options.rows()
+    const { tables, progress, results, access } = this.#options
+    const rows = tables.rows
     const jobs = rows.jobs!
     const state = this.stateOf(row)
     const status: Status = { id: rows.id(row), state, tube: jobs.tube(row) }
-    const source = state === 'failed' ? flows().buriedBelow(row) : row
+    const source = state === 'failed' ? tables.flows.buriedBelow(row) : row
     const lastError = this.lastErrorOf(source)
     if (lastError !== undefined && (source === row || access.shows(request, Operation.Read, jobs.tube(source)))) {
       status.lastError = lastError
@@ -122,7 +124,7 @@ export class Statuses {
     if (state === 'reserved') status.progress = progress.of(row)
     if (state !== 'done') return page.add(status)
     if (request.kind === 'wait-jobs' && !results.keeps(row)) status.isGone = true
-    if (this.#options.debounces().isReplaced(row)) return page.add({ ...status, outcome: 'cancelled' })
+    if (this.#options.tables.debounces.isReplaced(row)) return page.add({ ...status, outcome: 'cancelled' })
     const resultBytes = results.sizeOf(row)
     status.outcome = outcomeOf(rows, row)
     if (resultBytes > 0) status.result = results.cached(row)
@@ -147,14 +149,14 @@ export class Statuses {
 
   #listChildren (request: ListChildren, out: Outbox): void {
     const { parents, after, limit, correlation } = request
-    const { flows, results } = this.#options
-    const rows = this.#options.rows()
+    const { tables, results } = this.#options
+    const rows = tables.rows
     const page = new StatusPage()
     const counts: number[] = []
     let hasMore = false
     for (let index = 0; index < parents.length && !hasMore; index++) {
       const row = this.find(request, parents[index]!)
-      const children = row === -1 ? [] : flows().children(row).filter(child => !results.isExpired(child))
+      const children = row === -1 ? [] : tables.flows.children(row).filter(child => !results.isExpired(child))
       const ids = children.map(child => rows.id(child)).filter(id => index > 0 || id > after).sort((a, b) => a - b)
       let count = 0
       while (count < ids.length && page.jobs.length < limit && !page.isFull) this.#add(request, ids[count++]!, page)
@@ -177,12 +179,12 @@ export class Statuses {
   }
 
   #send (request: StatusRequest, reply: JobStatuses | ChildrenListed, unread: readonly Status[], out: Outbox): void {
-    const { store, bodies, responses } = this.#options
+    const { tables, bodies, responses } = this.#options
     if (unread.length === 0) return responses.send(request, reply, out)
-    const { rows } = store()
+    const { rows } = tables
     const found = unread.map(({ id }) => rows.find(id))
     const segments = found.map(row => rows.segment(row))
-    bodies.read(found, store(), out, read => {
+    bodies.read(found, tables.store, out, read => {
       const again: Status[] = []
       for (const [index, status] of unread.entries()) {
         status.result = jobBytes(read[index])

@@ -14,18 +14,18 @@ const settledMs = 15_000
 const searchEveryMs = 600_000
 
 export class UnreadableResults {
-  readonly #parts: JobParts
+  readonly #parts: JobParts<'replica' | 'time'>
   #searchedMs = -Infinity
   #failedMs = -Infinity
   #failedTerm = 0
 
-  constructor (parts: JobParts) {
+  constructor (parts: JobParts<'replica' | 'time'>) {
     this.#parts = parts
   }
 
   report (id: number, segment: number, out: Outbox): void {
-    const { replica, now } = this.#parts
-    const nowMs = now()
+    const { replica, time } = this.#parts
+    const nowMs = time.now
     const wasAway = replica.term !== this.#failedTerm && nowMs - this.#failedMs > settledMs
     if (wasAway || nowMs - this.#searchedMs > searchEveryMs) this.#searchedMs = nowMs
     this.#failedMs = nowMs

@@ -41,7 +41,7 @@ export interface WaitOver extends Message {
   readonly alarm: number
 }
 
-export interface WaitersOptions extends JobParts {
+export interface WaitersOptions extends JobParts<'jobLimits' | 'tables' | 'responses'> {
   readonly statuses: Statuses
 }
 
@@ -103,7 +103,7 @@ export class Waiters {
     if (wait?.alarm !== alarm) return
     if (wait.request === undefined) return this.#forget(wait, out)
     // The jobs may have settled under a newer leader.
-    this.#options.confirm(out, () => {
+    this.#options.responses.confirm(out, () => {
       if (wait.alarm === alarm) this.#respond(wait, out)
     })
   }
@@ -111,7 +111,7 @@ export class Waiters {
   /** Called when a job was placed, or the state that it has from its flow may have changed. */
   placed (row: number): void {
     if (this.#idCount === 0) return
-    const id = this.#options.rows().id(row)
+    const id = this.#options.tables.rows.id(row)
     const waits = this.#byJob.get(id)
     if (waits !== undefined && this.#isSettled(row)) { for (const wait of waits) this.#settle(wait, id, undefined) }
   }
@@ -155,7 +155,7 @@ export class Waiters {
   }
 
   #join (wait: Wait, request: WaitJobs, out: Outbox): void {
-    const { statuses, confirm } = this.#options
+    const { statuses, responses } = this.#options
     const unconfirmed: number[] = []
     for (const id of request.add) {
       if (wait.ids.has(id)) continue
@@ -170,7 +170,7 @@ export class Waiters {
     }
     if (unconfirmed.length === 0) return
     // A done job stays done. An unknown or buried one may have been put or kicked under a newer leader.
-    confirm(out, () => {
+    responses.confirm(out, () => {
       for (const id of unconfirmed) {
         if (!wait.ids.has(id) || wait.settled.has(id)) continue
         const row = statuses.find(request, id)
@@ -195,7 +195,7 @@ export class Waiters {
     const { statuses, responses } = this.#options
     const { request, settled } = wait
     if (request === undefined) return
-    const rows = this.#options.rows()
+    const rows = this.#options.tables.rows
     const page = new StatusPage()
     for (const [id, status] of settled) {
       if (page.isFull) break

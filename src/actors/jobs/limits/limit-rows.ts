@@ -8,30 +8,31 @@ import { jobControlLevel, schedulesLevelProblem } from '../../../base/versions.t
 import type { OptionalColumns } from '../../../pending/optional-columns.ts'
 import { RowState } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { Claim, Claims } from '../queue/claims.ts'
+import type { Claims } from '../queue/claims.ts'
 import type { JobParts } from '../job-parts.ts'
 import { isSlow, Limiter, noUsage } from './limiter.ts'
 import type { SetLimits, TubeLimits } from '../messages.ts'
 import type { NewJobs } from '../queue/new-jobs.ts'
 import type { Receipts } from '../queue/receipts.ts'
-import type { Tube, Tubes } from '../queue/tubes.ts'
+import type { Tube } from '../queue/tubes.ts'
 
 /** The ids of these rows are above those of all jobs and pauses. */
 const firstId = 2 ** 52 + 2 ** 50
 const names = ['concurrency', 'keyConcurrency', 'rate', 'perMs', 'burst', 'attemptsMax'] as const
 const noLimits: TubeLimits = { concurrency: 0, keyConcurrency: 0, rate: 0, perMs: 0, burst: 0, attemptsMax: 0 }
 
-export interface LimitRowsOptions extends JobParts {
-  readonly tubes: () => Tubes<Claim>
+type Parts = JobParts<'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'featureLevel' | 'responses' | 'entries'>
+export interface LimitRowsOptions extends Parts {
   readonly claims: Claims
   readonly newJobs: NewJobs
   readonly receipts: Receipts
 }
 
 export class LimitRows {
+  readonly handlers = { 'set-limits': this.handle.bind(this) }
   readonly #options: LimitRowsOptions
   /** The tubes with limits, by the id of their row. Row numbers may change. */
-  readonly #limited = new Map<number, Tube<Claim>>()
+  readonly #limited = new Map<number, Tube>()
   /** For each tube whose first row is not committed yet, the requests that wait for it. */
   readonly #waiting = new Map<string, SetLimits[]>()
   #nextId = firstId
@@ -41,7 +42,7 @@ export class LimitRows {
   }
 
   handle (request: SetLimits, out: Outbox): void {
-    const { replica, busy, tubes, rows, entries, receipts, responses, featureLevel } = this.#options
+    const { replica, busy, tables, entries, receipts, responses, featureLevel } = this.#options
     const { tube: name, limits } = request
     const levelProblem = schedulesLevelProblem('limits', featureLevel())
     if (levelProblem !== undefined) return responses.reject(request, ErrorCode.UNSUPPORTED_VERSION, out, levelProblem)
@@ -52,8 +53,8 @@ export class LimitRows {
       waiting.push(request)
       return
     }
-    const limiter = tubes().find(name)?.limiter
-    const row = limiter === undefined ? -1 : rows().find(limiter.id)
+    const limiter = tables.tubes.find(name)?.limiter
+    const row = limiter === undefined ? -1 : tables.rows.find(limiter.id)
     if (busy.has(row)) return busy.wait(row, () => this.handle(request, out))
     const done = (): void => responses.done(request, true, out)
     // Nothing is written, so confirm leadership: a newer leader may have changed the limits.
@@ -70,12 +71,12 @@ export class LimitRows {
    * @returns -1, or the busy row for which the reservation must wait
    */
   recordUsage (limiter: Limiter): number {
-    const { rows, busy, entries, dateMs, featureLevel } = this.#options
+    const { tables, busy, entries, time, featureLevel } = this.#options
     if (!limiter.isCharged || !isSlow(limiter.limits) || featureLevel() < jobControlLevel) return -1
-    const row = rows().find(limiter.id)
+    const row = tables.rows.find(limiter.id)
     if (busy.has(row)) return row
     limiter.isCharged = false
-    entries.change(row, { optional: { usage: limiter.usage(dateMs()) } }, () => {})
+    entries.change(row, { optional: { usage: limiter.usage(time.dateMs) } }, () => {})
     return -1
   }
 
@@ -92,20 +93,21 @@ export class LimitRows {
    * @param isInherited  whether a new leader has found the row
    */
   place (row: number, isInherited: boolean, out: Outbox): void {
-    const { tubes, claims, now, dateMs } = this.#options
-    const rows = this.#options.rows()
+    const { tables, claims, time } = this.#options
+    const rows = tables.rows
     const id = rows.id(row)
     const limits = {
       ...limitsOf(column => rows.optional.number(row, column)),
       ...rows.optional.number(row, 'isStrict') === 1 && { isStrict: true }
     }
-    const tube = tubes().get(rows.jobs!.tube(row))
+    const tube = tables.tubes.get(rows.jobs!.tube(row))
     this.#nextId = Math.max(this.#nextId, id + 1)
     this.#limited.set(id, tube)
-    const limiter = tube.limiter ?? new Limiter(limits, { id, now, freed: () => claims.slotFreed(tube) })
+    const limiter = tube.limiter ??
+      new Limiter(limits, { id, now: () => time.now, freed: () => claims.slotFreed(tube) })
     limiter.change(limits)
     const usage = rows.optional.text(row, 'usage')
-    if (isInherited && usage !== '') limiter.restore(usage, dateMs())
+    if (isInherited && usage !== '') limiter.restore(usage, time.dateMs)
     else if (isInherited) limiter.drain()
     tube.limit(limiter)
     claims.limitsChanged(tube, out)
@@ -118,7 +120,7 @@ export class LimitRows {
     this.#limited.delete(id)
     tube.limit(undefined)
     this.#options.claims.limitsChanged(tube, out)
-    this.#options.tubes().drop(tube)
+    this.#options.tables.tubes.drop(tube)
   }
 
   stop (): void {
@@ -127,21 +129,21 @@ export class LimitRows {
   }
 
   #columnsOf (limits: TubeLimits, limiter: Limiter | undefined): OptionalColumns {
-    const { dateMs, featureLevel } = this.#options
+    const { time, featureLevel } = this.#options
     const numbers = limitsOf(column => limits[column])
     if (featureLevel() < jobControlLevel) return numbers
-    const usage = isSlow(limits) ? limiter?.usage(dateMs()) ?? noUsage : ''
+    const usage = isSlow(limits) ? limiter?.usage(time.dateMs) ?? noUsage : ''
     return { ...numbers, isStrict: isStrict(limits) ? 1 : 0, usage }
   }
 
   #create (request: SetLimits, out: Outbox): void {
-    const { newJobs, responses, dateMs, jobLimits: { limitedTubesMax } } = this.#options
+    const { newJobs, responses, time, jobLimits: { limitedTubesMax } } = this.#options
     if (this.#limited.size + this.#waiting.size >= limitedTubesMax) {
       const text = `at most ${limitedTubesMax} tubes may have limits: remove those of tubes that are no longer used`
       return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, text)
     }
     const optional = this.#columnsOf(request.limits, undefined)
-    newJobs.putSetting(this.#nextId++, request, { state: RowState.limits, due: 0, optional }, dateMs())
+    newJobs.putSetting(this.#nextId++, request, { state: RowState.limits, due: 0, optional }, time.dateMs)
     this.#waiting.set(request.tube, [])
   }
 }

@@ -7,7 +7,7 @@ const busiestKeysMax = 10
 type LimitsView = Pick<TubeCounts, 'limits' | 'heldBy' | 'keys' | 'keysAtLimit' | 'busiestKeys'>
 
 /** @param namesKeys  whether to list the keys with the most ready jobs, for which all keys are read */
-export function limitsView<Waiter> (tube: Tube<Waiter>, namesKeys: boolean): LimitsView {
+export function limitsView (tube: Tube, namesKeys: boolean): LimitsView {
   const { limiter, keys, heldBy } = tube
   return {
     ...limiter !== undefined && { limits: limiter.limits },

@@ -24,7 +24,7 @@ import type { JobParts } from '../job-parts.ts'
 import { keepsResult } from '../job-rows.ts'
 import type { Limiter } from '../limits/limiter.ts'
 import type { ClaimedJob, ClaimJob, ClaimJobs, EndClaim, JobsClaimed } from '../messages.ts'
-import type { Tube, Tubes } from './tubes.ts'
+import type { Claim, Tube } from './tubes.ts'
 import { OpenRequests } from '../open-requests.ts'
 
 /** The maximum total size of the job bodies in one response. A job with a larger body is returned alone. */
@@ -40,28 +40,6 @@ const deniedWaitMsMax = 1000
 const unreadMs = 1000
 /** How often a claim that does not wait looks again while other claims take every job that becomes ready. */
 const looksMax = 2
-
-interface Claim {
-  request: ClaimJobs | ClaimJob
-  tubes: ReadonlyArray<Tube<Claim>>
-  readonly limit: number
-  readonly jobs: ClaimedJob[]
-  bytes: number
-  /** The monotonic time at which its jobs were picked. */
-  pickedAt: number
-  /** The number of commits that the claim awaits: those of its reservations, or one before it looks again. */
-  open: number
-  /** Whether the claim has stopped waiting for more jobs. */
-  isEnded: boolean
-  /** Whether the worker is gone, so that any jobs reserved for this claim are released again. */
-  isAbandoned: boolean
-  /**
-   * The row of the next job in order, if the claim waits until that job's body has been copied out of an old segment.
-   */
-  awaitedRow?: number
-  timer: TimerId | undefined
-}
-export type { Claim }
 
 export interface ClaimOver extends Message {
   readonly kind: 'claim-over'
@@ -80,8 +58,20 @@ export interface RateDue extends Message {
   readonly tube: string
 }
 
-export interface ClaimsOptions extends JobParts {
-  readonly tubes: () => Tubes<Claim>
+type Parts = JobParts<
+  'replica' |
+  'busy' |
+  'access' |
+  'jobLimits' |
+  'tables' |
+  'time' |
+  'deadlineOf' |
+  'responses' |
+  'entries' |
+  'bodies' |
+  'reservations'
+>
+export interface ClaimsOptions extends Parts {
   readonly inherited: InheritedReservations
   /** Writes how much of a rate is used. Returns -1, or a busy row that prevents it. */
   readonly recordUsage: (limiter: Limiter) => number
@@ -91,7 +81,7 @@ export class Claims {
   readonly #options: ClaimsOptions
   readonly #byToken = new NumberMap<Claim>()
   /** The tubes that may have gained a job to hand out since the last {@link advance}. */
-  #fresh = new Set<Tube<Claim>>()
+  #fresh = new Set<Tube>()
   /** The requests that have no response yet. */
   readonly #open = new OpenRequests<ClaimJobs | ClaimJob>()
   #picked: Array<{ readonly claim: Claim, readonly row: number }> = []
@@ -125,7 +115,7 @@ export class Claims {
       return this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
     }
     if (this.#isFull(names)) return this.#respond(request, ErrorCode.THROTTLING_QUOTA_EXCEEDED, [], out)
-    const tubes = names.map(name => this.#options.tubes().get(name))
+    const tubes = names.map(name => this.#options.tables.tubes.get(name))
     const claim: Claim = {
       request,
       tubes,
@@ -167,7 +157,7 @@ export class Claims {
       timer: undefined
     }
     this.#byToken.set(request.token, claim)
-    if (row === -1 || !this.#options.tubes().canTake(row)) this.#settle(claim, out)
+    if (row === -1 || !this.#options.tables.tubes.canTake(row)) this.#settle(claim, out)
     else this.#give(claim, row, out)
   }
 
@@ -198,19 +188,19 @@ export class Claims {
   }
 
   /** Called when a job of the tube has become ready, or the tube's pause has ended. */
-  markReady (tube: Tube<Claim>, out: Outbox): void {
+  markReady (tube: Tube, out: Outbox): void {
     if (tube.waiting.size === 0) return
     this.#fresh.add(tube)
     out.turnEnd()
   }
 
   /** Called when a job of a tube with limits has stopped running. The caller of the store checks {@link isDue}. */
-  slotFreed (tube: Tube<Claim>): void {
+  slotFreed (tube: Tube): void {
     if (tube.waiting.size > 0) this.#fresh.add(tube)
   }
 
   /** Called when the tube's limits were set or lifted. Its next token may now come at another time. */
-  limitsChanged (tube: Tube<Claim>, out: Outbox): void {
+  limitsChanged (tube: Tube, out: Outbox): void {
     const timer = this.#rateTimers.get(tube.name)
     if (timer !== undefined) out.cancel(timer)
     this.rateDue(tube.name, out)
@@ -218,20 +208,20 @@ export class Claims {
 
   rateDue (name: string, out: Outbox): void {
     this.#rateTimers.delete(name)
-    const tube = this.#options.tubes().find(name)
+    const tube = this.#options.tables.tubes.find(name)
     if (tube !== undefined) this.markReady(tube, out)
   }
 
   /** Hands out the newly ready jobs, and starts reading the bodies of the picked jobs. Called at the end of a turn. */
   advance (out: Outbox): void {
-    const { store, bodies } = this.#options
+    const { tables, bodies } = this.#options
     const fresh = this.#fresh
     this.#fresh = new Set()
     for (const tube of fresh) for (const claim of tube.waiting) if (!this.#fill(claim, out)) break
     if (this.#picked.length === 0) return
     const picked = this.#picked
     this.#picked = []
-    bodies.read(picked.map(({ row }) => row), store(), out, read => {
+    bodies.read(picked.map(({ row }) => row), tables.store, out, read => {
       for (const [i, { claim, row }] of picked.entries()) this.#bodyRead(claim, row, jobBytes(read[i]), out)
       out.turnEnd()
     })
@@ -263,7 +253,7 @@ export class Claims {
     const { reservations, jobLimits } = this.#options
     if (this.#open.size > jobLimits.claimsMax || reservations.count >= jobLimits.reservationsMax) return true
     // A claim creates the tubes that it names.
-    const tubes = this.#options.tubes()
+    const tubes = this.#options.tables.tubes
     return tubes.count + names.length > allTubesMax(jobLimits) && names.some(name => tubes.find(name) === undefined)
   }
 
@@ -283,7 +273,7 @@ export class Claims {
       open.isAbandoned = false
       return true
     }
-    const { reservations, bodies, busy, store, deadlineOf, confirm } = this.#options
+    const { reservations, bodies, busy, tables, deadlineOf, responses } = this.#options
     const again = reservations.with(request.token)
     if (again.length === 0) return false
     // A job may have an entry in flight, for example because its TTR has expired.
@@ -294,8 +284,8 @@ export class Claims {
       return true
     }
     const rows = again.map(({ row }) => row)
-    const { rows: table } = store()
-    const jobs = rows.map(row => describe(row, store()))
+    const { rows: table } = tables.store
+    const jobs = rows.map(row => describe(row, tables.store))
     if (!this.#mayRead(request, jobs)) {
       this.#respond(request, ErrorCode.NONE, [], out)
       return true
@@ -307,9 +297,9 @@ export class Claims {
       else this.#respond(request, ErrorCode.NOT_LEADER_OR_FOLLOWER, [], out)
       return true
     }
-    bodies.read(rows, store(), out, read => {
+    bodies.read(rows, tables.store, out, read => {
       // Another replica may be the leader by now, and may have given the jobs to another worker.
-      confirm(out, () => {
+      responses.confirm(out, () => {
         // The reservations may have expired meanwhile.
         if (
           !rows.every((row, i) =>
@@ -334,15 +324,15 @@ export class Claims {
    * until that is applied. By then it may be back, or another may be ready, so that the tubes were never empty.
    */
   #lookAgain (claim: Claim, names: readonly string[], looksLeft: number, out: Outbox): void {
-    const { replica, busy, tubes } = this.#options
-    const next = tubes().best(claim.tubes)
+    const { replica, busy, tables } = this.#options
+    const next = tables.tubes.best(claim.tubes)
     const row = busy.has(next) ? next : looksLeft > 0 ? this.#leavingRow(claim) : undefined
     if (row === undefined) return this.#settle(claim, out)
     claim.open++
-    for (const tube of claim.tubes) tubes().drop(tube)
+    for (const tube of claim.tubes) tables.tubes.drop(tube)
     busy.wait(row, () => {
       claim.open--
-      claim.tubes = names.map(name => tubes().get(name))
+      claim.tubes = names.map(name => tables.tubes.get(name))
       if (claim.isAbandoned) return this.#settle(claim, out)
       if (this.#fill(claim, out)) return
       if (replica.canAppend) return this.#lookAgain(claim, names, looksLeft - 1, out)
@@ -358,8 +348,8 @@ export class Claims {
 
   /** Picks ready jobs for a claim. Returns whether it picked any. */
   #fill (claim: Claim, out: Outbox): boolean {
-    const { replica, store } = this.#options
-    const { rows } = store()
+    const { replica, tables } = this.#options
+    const { rows } = tables
     const before = claim.open
     while (replica.canAppend && claim.open < claim.limit) {
       const row = this.#best(claim, out)
@@ -385,8 +375,8 @@ export class Claims {
    * old segment, it also returns -1 and the claim waits for the job, to preserve the order.
    */
   #best (claim: Claim, out: Outbox): number {
-    const { busy, tubes } = this.#options
-    const row = tubes().best(claim.tubes)
+    const { busy, tables } = this.#options
+    const row = tables.tubes.best(claim.tubes)
     if (!busy.has(row)) return row
     if (claim.awaitedRow === row) return -1
     claim.awaitedRow = row
@@ -398,12 +388,12 @@ export class Claims {
   }
 
   #give (claim: Claim, row: number, out: Outbox): void {
-    const { busy, tubes, store, bodies } = this.#options
-    const { rows } = store()
-    tubes().take(row)
+    const { busy, tables, bodies } = this.#options
+    const { rows } = tables
+    tables.tubes.take(row)
     busy.add(row)
     claim.open++
-    claim.pickedAt = this.#options.now()
+    claim.pickedAt = this.#options.time.now
     claim.bytes += rows.bodyBytes(row)
     const body = bodies.kept(rows.id(row))
     if (body !== undefined) this.#reserve(claim, row, body, out)
@@ -412,9 +402,9 @@ export class Claims {
   }
 
   #bodyRead (claim: Claim, row: number, body: Uint8Array | undefined, out: Outbox): void {
-    const { replica, store, busy } = this.#options
+    const { replica, tables, busy } = this.#options
     if (body !== undefined && replica.canAppend) return this.#reserve(claim, row, body, out)
-    const { rows } = store()
+    const { rows } = tables
     claim.open--
     // The job returns to its tube a little later, so that it does not block other jobs meanwhile.
     out.timer<JobAgain>(unreadMs, { kind: 'job-again', row, id: rows.id(row) })
@@ -424,17 +414,17 @@ export class Claims {
   }
 
   #reserve (claim: Claim, row: number, body: Uint8Array, out: Outbox): void {
-    const { entries, store, tubes, busy, inherited, recordUsage } = this.#options
-    const limiter = tubes().limiterOf(row)
+    const { entries, tables, busy, inherited, recordUsage } = this.#options
+    const limiter = tables.tubes.limiterOf(row)
     const busyRow = limiter === undefined ? -1 : recordUsage(limiter)
     if (busyRow !== -1) return busy.wait(busyRow, () => this.#reserve(claim, row, body, out))
     const { token } = claim.request
-    const attempts = store().rows.jobs!.attempts(row) + 1
+    const attempts = tables.rows.jobs!.attempts(row) + 1
     const change = { state: RowState.reserved, token, attempts }
     entries.change(row, inherited.usedMs(row) === 0 ? change : { ...change, ...unusedTtr }, () => {
       claim.open--
       limiter?.started(claim.pickedAt)
-      claim.jobs.push({ ...describe(row, store()), body })
+      claim.jobs.push({ ...describe(row, tables.store), body })
       this.#resume(claim, out)
     })
   }
@@ -445,7 +435,7 @@ export class Claims {
     if (claim.jobs.length > 0 || claim.isEnded) return this.#settle(claim, out)
     // The tubes may have been dropped and recreated meanwhile.
     if (claim.request.kind === 'claim-jobs') {
-      claim.tubes = this.#readableTubes(claim.request).map(name => this.#options.tubes().get(name))
+      claim.tubes = this.#readableTubes(claim.request).map(name => this.#options.tables.tubes.get(name))
     }
     for (const tube of claim.tubes) {
       tube.waiting.add(claim)
@@ -454,7 +444,7 @@ export class Claims {
   }
 
   #settle (claim: Claim, out: Outbox): void {
-    const { confirm, reservations, deadlineOf, busy } = this.#options
+    const { responses, reservations, deadlineOf, busy } = this.#options
     const { request } = claim
     // A job may have been cancelled while the claim waited for its other jobs.
     const held = reservations.with(request.token)
@@ -472,7 +462,7 @@ export class Claims {
     }
     // An empty response is correct only if this replica is still the leader, and once the claims that took the last
     // jobs are committed.
-    const respondEmpty = (): void => confirm(out, () => this.#respond(request, ErrorCode.NONE, [], out))
+    const respondEmpty = (): void => responses.confirm(out, () => this.#respond(request, ErrorCode.NONE, [], out))
     const row = this.#leavingRow(claim)
     if (row === undefined) respondEmpty()
     else busy.wait(row, respondEmpty)
@@ -481,7 +471,7 @@ export class Claims {
   #forget (claim: Claim): void {
     this.#byToken.delete(claim.request.token)
     this.#leave(claim)
-    for (const tube of claim.tubes) this.#options.tubes().drop(tube)
+    for (const tube of claim.tubes) this.#options.tables.tubes.drop(tube)
   }
 
   #respond (request: ClaimJobs | ClaimJob, errorCode: number, jobs: readonly ClaimedJob[], out: Outbox): void {

@@ -12,7 +12,6 @@ import { jobControlLevel } from '../../../base/versions.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { JobParts } from '../job-parts.ts'
 import type { Reservation } from './reservations.ts'
-import type { ResultsHost } from '../flows/results.ts'
 
 /** The time between two rounds of records is half the leader's time in office, so a stable leader writes few. */
 const intervalMsMin = 250
@@ -21,31 +20,35 @@ const recordsPerTurn = 8192
 /** The change that gives a job its whole TTR under the next leader. */
 export const unusedTtr = { optional: { usedTtrMs: 0 } } as const
 
+type InheritedOptions = JobParts<
+  'replica' | 'busy' | 'tables' | 'time' | 'deadlineOf' | 'featureLevel' | 'entries' | 'reservations' | 'isDiskLow'
+>
+
 export class InheritedReservations {
-  readonly #options: JobParts & ResultsHost
+  readonly #options: InheritedOptions
   readonly #untouched = new Set<Reservation>()
   #round: Iterator<Reservation, undefined> | undefined
   #inheritedAt = 0
   #roundAt = 0
 
-  constructor (options: JobParts & ResultsHost) {
+  constructor (options: InheritedOptions) {
     this.#options = options
   }
 
   /** The time until {@link processDue} has work to do. */
   get waitMs (): number {
-    return this.#untouched.size === 0 ? Infinity : this.#roundAt - this.#options.now()
+    return this.#untouched.size === 0 ? Infinity : this.#roundAt - this.#options.time.now
   }
 
   /** Returns how much of the job's TTR has passed according to the log. */
   usedMs (row: number): number {
-    const { optional } = this.#options.rows()
+    const { optional } = this.#options.tables.rows
     return optional.has(row) ? optional.number(row, 'usedTtrMs') : 0
   }
 
   add (reservation: Reservation): void {
     this.#untouched.add(reservation)
-    this.#inheritedAt = this.#options.now()
+    this.#inheritedAt = this.#options.time.now
     this.#roundAt = this.#inheritedAt + intervalMsMin
   }
 
@@ -64,14 +67,14 @@ export class InheritedReservations {
 
   processDue (): void {
     if (this.waitMs > 0) return
-    const { now, featureLevel, isDiskLow } = this.#options
+    const { time, featureLevel, isDiskLow } = this.#options
     const mayWrite = featureLevel() >= jobControlLevel && !isDiskLow()
     this.#round ??= this.#untouched.values()
     for (let left = recordsPerTurn; left > 0; left--) {
       const { value: reservation } = this.#round.next()
       if (reservation === undefined) {
         this.#round = undefined
-        this.#roundAt = now() + Math.max(intervalMsMin, (now() - this.#inheritedAt) / 2)
+        this.#roundAt = time.now + Math.max(intervalMsMin, (time.now - this.#inheritedAt) / 2)
         return
       }
       if (this.#options.reservations.of(reservation.row) !== reservation) this.#untouched.delete(reservation)

@@ -15,13 +15,11 @@ import { jobControlLevel, jobCrashesLevel, schedulesLevel } from '../../../base/
 import { crashesMax, type JobColumns } from '../../../pending/entries.ts'
 import type { TextColumn } from '../../../pending/optional-columns.ts'
 import { RowState } from '../../../pending/rows.ts'
-import type { Claim } from './claims.ts'
 import type { JobParts } from '../job-parts.ts'
 import type { FinishJob } from '../messages.ts'
 import { atOnce } from './new-jobs.ts'
 import type { Reservation } from './reservations.ts'
 import type { Ending, Results } from '../flows/results.ts'
-import type { Tubes } from './tubes.ts'
 import type { Waiters } from '../flows/waiters.ts'
 
 /** The last errors of reservations that their workers did not end. */
@@ -35,8 +33,8 @@ const cancelled: Ending = { outcome: 'cancelled', token: 0 }
 
 type Change = { -readonly [Name in keyof JobColumns]?: JobColumns[Name] }
 
-export interface JobChangesOptions extends JobParts {
-  readonly tubes: () => Tubes<Claim>
+type Parts = JobParts<'jobLimits' | 'tables' | 'time' | 'featureLevel' | 'entries' | 'bodies' | 'histories'>
+export interface JobChangesOptions extends Parts {
   readonly results: Results
   readonly waiters: Waiters
 }
@@ -53,7 +51,7 @@ export class JobChanges {
   delete (row: number, { token, isLate, mayBeLate, result, resultDropped }: FinishJob, committed: () => void): void {
     // No worker can have run a job that still waits for others.
     const hasRun = token !== 0 ||
-      ((isLate === true || (mayBeLate === true && this.#wasLost(row))) && !this.#options.tubes().isHeld(row))
+      ((isLate === true || (mayBeLate === true && this.#wasLost(row))) && !this.#options.tables.tubes.isHeld(row))
     this.#end(row, hasRun ? { outcome: 'completed', token, result, resultDropped } : cancelled, committed)
   }
 
@@ -65,12 +63,12 @@ export class JobChanges {
   /** Releases, buries or kicks a job. */
   move (row: number, request: FinishJob, committed: () => void): void {
     const { id, token, to, delayMs, priority, postpone } = request
-    const { rows, histories, dateMs } = this.#options
+    const { tables, histories, time } = this.#options
     const change: Change = to === 'buried'
-      ? { state: RowState.buried, due: dateMs() }
-      : { state: RowState.job, due: delayMs > 0 ? dateMs() + delayMs : atOnce }
+      ? { state: RowState.buried, due: time.dateMs }
+      : { state: RowState.job, due: delayMs > 0 ? time.dateMs + delayMs : atOnce }
     if (priority !== -1) change.priority = priority
-    const count = to === 'buried' ? 'buries' : rows().state(row) === RowState.reserved ? 'releases' : 'kicks'
+    const count = to === 'buried' ? 'buries' : tables.rows.state(row) === RowState.reserved ? 'releases' : 'kicks'
     const isPostponed = count === 'releases' && postpone === true
     const uncounted = count === 'kicks' ? this.#reset(row, change) : isPostponed ? this.#postpone(row, change) : 0
     this.#change(row, change, token, count === 'kicks' ? {} : request, hasEnded => {
@@ -85,12 +83,12 @@ export class JobChanges {
 
   /** Makes a buried or delayed job ready. */
   kick (row: number, committed: () => void): void {
-    const { rows, tubes, entries, histories } = this.#options
+    const { tables, entries, histories } = this.#options
     const change: Change = { state: RowState.job, due: atOnce }
     const uncounted = this.#reset(row, change)
-    tubes().pick(row)
+    tables.tubes.pick(row)
     entries.change(row, change, () => {
-      const history = histories.of(rows().id(row))
+      const history = histories.of(tables.rows.id(row))
       history.kicks++
       history.earlierAttempts += uncounted
       committed()
@@ -102,16 +100,16 @@ export class JobChanges {
    * many attempts as its tube allows.
    */
   takeBack ({ row, id, abandoned }: Reservation): void {
-    const { rows, tubes, histories, dateMs } = this.#options
+    const { tables, histories, time } = this.#options
     const isPostponed = abandoned === 'postponed' || abandoned === 'interrupted'
-    const isExhausted = !isPostponed && tubes().isExhausted(row)
+    const isExhausted = !isPostponed && tables.tubes.isExhausted(row)
     const change: Change = isExhausted
-      ? { state: RowState.buried, due: dateMs(), token: 0 }
+      ? { state: RowState.buried, due: time.dateMs, token: 0 }
       : { state: RowState.job, due: atOnce, token: 0 }
     if (abandoned === 'interrupted' && this.#options.featureLevel() >= jobControlLevel) change.token = interruptedToken
     const uncounted = isPostponed ? this.#postpone(row, change) : 0
-    if (!isPostponed && this.#countsCrashes) change.crashes = Math.min(rows().jobs!.crashes(row) + 1, crashesMax)
-    const { totals } = tubes().pick(row)!
+    if (!isPostponed && this.#countsCrashes) change.crashes = Math.min(tables.rows.jobs!.crashes(row) + 1, crashesMax)
+    const { totals } = tables.tubes.pick(row)!
     this.#change(row, change, 0, isPostponed ? {} : { error: takenBackErrors[abandoned ?? 'expired'] }, hasEnded => {
       if (isExhausted) totals.exhausted++
       if (abandoned === undefined) totals.timeouts++
@@ -134,37 +132,37 @@ export class JobChanges {
     { error, stack = '' }: Pick<FinishJob, 'error' | 'stack'>,
     committed: (hasEnded: boolean) => void
   ): void {
-    const { rows, flows, debounces, tubes, entries, histories } = this.#options
-    if (change.state === RowState.job && debounces().hasSuccessor(row)) {
+    const { tables, entries, histories } = this.#options
+    if (change.state === RowState.job && tables.debounces.hasSuccessor(row)) {
       return this.#end(row, cancelled, () => committed(true))
     }
     const isStored = error !== undefined && this.#storesErrors
-    const before = rows().optional.text(row, 'lastError')
+    const before = tables.rows.optional.text(row, 'lastError')
     // If the new error cannot be stored, the older one is cleared, or it would be reported as the last.
     const lastError = error === undefined ? before : isStored ? error : ''
-    if (change.state === RowState.buried && flows().failsForGood(row)) {
+    if (change.state === RowState.buried && tables.flows.failsForGood(row)) {
       return this.#end(row, { outcome: 'failed', token, lastError }, () => committed(true))
     }
     const setText = (name: TextColumn, text: string): void => {
-      if (text !== rows().optional.text(row, name)) (change.optional ??= {})[name] = text
+      if (text !== tables.rows.optional.text(row, name)) (change.optional ??= {})[name] = text
     }
     setText('lastError', lastError)
     if (error !== undefined) setText('stack', isStored && this.#storesStacks ? stack : '')
     if (change.state === RowState.buried) setText('debounceId', '')
-    tubes().pick(row)
+    tables.tubes.pick(row)
     entries.change(row, change, () => {
-      if (error !== undefined && !isStored) histories.of(rows().id(row)).lastError = error
+      if (error !== undefined && !isStored) histories.of(tables.rows.id(row)).lastError = error
       committed(false)
     })
   }
 
   /** Every unfinished job ends here. It becomes a done job, or is removed. */
   #end (row: number, ending: Ending, committed: () => void): void {
-    const { rows, tubes, entries, bodies, histories, results, waiters } = this.#options
+    const { tables, entries, bodies, histories, results, waiters } = this.#options
     const { outcome, token } = ending
-    const id = rows().id(row)
-    const isKept = rows().optional.has(row) && results.keeps(row)
-    const { name, totals } = tubes().pick(row)!
+    const id = tables.rows.id(row)
+    const isKept = tables.rows.optional.has(row) && results.keeps(row)
+    const { name, totals } = tables.tubes.pick(row)!
     const ended = (): void => {
       bodies.forget(id)
       histories.delete(id)
@@ -178,18 +176,18 @@ export class JobChanges {
 
   /** Whether rows can take another error. Ending a reservation must work either way. */
   get #storesErrors (): boolean {
-    const { rows, featureLevel, jobLimits } = this.#options
-    return featureLevel() >= schedulesLevel && rows().optional.textMemory('lastError') < jobLimits.errorsBytesMax
+    const { tables, featureLevel, jobLimits } = this.#options
+    return featureLevel() >= schedulesLevel && tables.rows.optional.textMemory('lastError') < jobLimits.errorsBytesMax
   }
 
   get #storesStacks (): boolean {
-    const { rows, featureLevel, jobLimits } = this.#options
-    return featureLevel() >= jobControlLevel && rows().optional.textMemory('stack') < jobLimits.stacksBytesMax
+    const { tables, featureLevel, jobLimits } = this.#options
+    return featureLevel() >= jobControlLevel && tables.rows.optional.textMemory('stack') < jobLimits.stacksBytesMax
   }
 
   /** Whether the job's last reservation was taken from its worker. One that the worker has ended leaves its token. */
   #wasLost (row: number): boolean {
-    const jobs = this.#options.rows().jobs!
+    const jobs = this.#options.tables.rows.jobs!
     return jobs.token(row) === interruptedToken || (jobs.token(row) === 0 && jobs.crashes(row) > 0)
   }
 
@@ -200,7 +198,7 @@ export class JobChanges {
   /** Refunds the current attempt. Returns the number of refunded attempts. */
   #postpone (row: number, change: Change): number {
     if (!this.#countsCrashes) return 0
-    change.attempts = this.#options.rows().jobs!.attempts(row) - 1
+    change.attempts = this.#options.tables.rows.jobs!.attempts(row) - 1
     return 1
   }
 
@@ -208,7 +206,7 @@ export class JobChanges {
    * Resets the counts of a buried job, so that it is retried like a new one. Returns the number of refunded attempts.
    */
   #reset (row: number, change: Change): number {
-    const rows = this.#options.rows()
+    const rows = this.#options.tables.rows
     if (rows.state(row) !== RowState.buried) return 0
     change.attempts = 0
     // `crashes` is written only if it is above 0, which proves that the cluster's feature level supports the field.

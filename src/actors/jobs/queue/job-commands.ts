@@ -7,7 +7,7 @@ import { ErrorCode } from '../../../domain/error-code.ts'
 import { jobBounds } from '../../../domain/job-bounds.ts'
 import { RowState } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { Claim, Claims } from './claims.ts'
+import type { Claims } from './claims.ts'
 import { finishOperation } from '../job-access.ts'
 import type { JobChanges } from './job-changes.ts'
 import type { InheritedReservations } from './inherited-reservations.ts'
@@ -15,10 +15,20 @@ import type { JobParts } from '../job-parts.ts'
 import { findJob, outcomeOf } from '../job-rows.ts'
 import type { AbandonJobs, ClaimJob, ExtendJob, FinishJob } from '../messages.ts'
 import type { Receipts } from './receipts.ts'
-import type { Tubes } from './tubes.ts'
 
-export interface JobCommandsOptions extends JobParts {
-  readonly tubes: () => Tubes<Claim>
+type Parts = JobParts<
+  'replica' |
+  'busy' |
+  'access' |
+  'tables' |
+  'time' |
+  'deadlineOf' |
+  'responses' |
+  'entries' |
+  'reservations' |
+  'progress'
+>
+export interface JobCommandsOptions extends Parts {
   readonly inherited: InheritedReservations
   readonly claims: Claims
   readonly changes: JobChanges
@@ -30,6 +40,11 @@ export interface JobCommandsOptions extends JobParts {
 const verbs = { deleted: 'delete', ready: 'kick', buried: 'bury' } as const
 
 export class JobCommands {
+  readonly handlers = {
+    'claim-job': this.claim.bind(this),
+    'extend-job': this.extend.bind(this),
+    'abandon-jobs': this.abandon.bind(this)
+  }
   readonly #options: JobCommandsOptions
 
   constructor (options: JobCommandsOptions) {
@@ -38,7 +53,7 @@ export class JobCommands {
 
   claim (request: ClaimJob, out: Outbox): void {
     const { replica, busy, claims, responses } = this.#options
-    const rows = this.#options.rows()
+    const rows = this.#options.tables.rows
     const row = this.#rowOf(request, 'jobReserve', Operation.Read)
     if (busy.has(row)) return busy.wait(row, () => this.claim(request, out))
     const isFree = row !== -1 && (rows.state(row) === RowState.job || rows.state(row) === RowState.buried)
@@ -49,20 +64,20 @@ export class JobCommands {
 
   /** Reserving a job that is buried, delayed or paused has the effect of a kick, so it needs the same right. */
   #mayTake (request: ClaimJob, row: number): boolean {
-    const { rows, tubes, access } = this.#options
-    if (request.caller === undefined || !tubes().canTake(row)) return true
-    const tube = rows().jobs!.tube(row)
-    if (!tubes().isKickable(row) && tubes().find(tube)!.pause === -1) return true
+    const { tables, access } = this.#options
+    if (request.caller === undefined || !tables.tubes.canTake(row)) return true
+    const tube = tables.rows.jobs!.tube(row)
+    if (!tables.tubes.isKickable(row) && tables.tubes.find(tube)!.pause === -1) return true
     if (!access.allows(request, 'jobReserve', Operation.Alter, tube)) return false
     access.changed(request, 'jobReserve', tube, `reserve job ${request.id}, which is buried, delayed or paused`)
     return true
   }
 
   finish (request: FinishJob, out: Outbox): void {
-    const { replica, busy, store, tubes, debounces, entries, changes, receipts, responses, dateMs } = this.#options
+    const { replica, busy, tables, entries, changes, receipts, responses, time } = this.#options
     const { id, token, to, result } = request
     if (this.#isTooLarge(request, 'result', result, jobBounds.resultBytesMax, out)) return
-    const { rows, outcomes } = store()
+    const { rows, outcomes } = tables.store
     const row = this.#rowOf(request, 'jobFinish', finishOperation(request))
     // This may be the retry of a delete whose response was lost.
     if (row === -1) {
@@ -70,7 +85,7 @@ export class JobCommands {
       return this.#repeated(request, isDone, out)
     }
     // A job that is about to be replaced would survive if its successor went first.
-    const busyRow = busy.has(row) ? row : debounces().predecessorOf(row)
+    const busyRow = busy.has(row) ? row : tables.debounces.predecessorOf(row)
     if (busyRow !== -1 && busy.has(busyRow)) {
       // The result is borrowed for this turn only.
       const own = { ...request, result: result && new Uint8Array(result) }
@@ -86,9 +101,9 @@ export class JobCommands {
     if (!isHeld && token !== 0) return this.#repeated(request, isOwn && to !== 'deleted', out)
     const isAllowed = isHeld
       ? isOwn
-      : tubes().isHeld(row)
+      : tables.tubes.isHeld(row)
       ? to === 'deleted' && request.isLate !== true
-      : to !== 'ready' || tubes().isKickable(row)
+      : to !== 'ready' || tables.tubes.isKickable(row)
     if (!isAllowed) return responses.done(request, false, out)
     if (!replica.canAppend) return responses.fail(request, out)
     // A worker's completions and releases are its ordinary work, which the audit log leaves out.
@@ -103,7 +118,7 @@ export class JobCommands {
       if (to === 'deleted') changes.delete(row, request, committed)
       else changes.move(row, request, committed)
     })
-    if (entries.isOverdue) entries.flush(dateMs(), out)
+    if (entries.isOverdue) entries.flush(time.dateMs, out)
     out.turnEnd()
   }
 
@@ -178,9 +193,9 @@ export class JobCommands {
 
   /** Returns the row of the request's job, or -1 if there is no such job or the client lacks the right. */
   #rowOf (request: ClaimJob | FinishJob | ExtendJob, api: string, operation: Operation): number {
-    const rows = this.#options.rows()
+    const rows = this.#options.tables.rows
     const row = findJob(rows, request.id)
-    if (row === -1 || this.#options.debounces().isReplaced(row)) return -1
+    if (row === -1 || this.#options.tables.debounces.isReplaced(row)) return -1
     if (request.caller === undefined) return row
     return this.#options.access.allows(request, api, operation, rows.jobs!.tube(row)) ? row : -1
   }

@@ -30,7 +30,7 @@ const { tubeBytesMax, priorityMax, bodyBytesMax } = jobBounds
 /** As in beanstalkd. */
 const delayMsMax = ttrMsMax
 
-export interface JobRunsOptions extends Pick<JobParts, 'replica' | 'access' | 'rows' | 'flows' | 'bodies'> {
+export interface JobRunsOptions extends JobParts<'replica' | 'access' | 'tables' | 'bodies'> {
   readonly state: { highestJob: number }
   readonly newJobs: NewJobs
 }
@@ -70,7 +70,7 @@ export class JobRuns implements Runs {
 
   /** A run in another tube does not count. An earlier version has left it there, perhaps without workers. */
   isRunning (row: number): boolean {
-    const [rows, flows] = [this.#options.rows(), this.#options.flows()]
+    const [rows, flows] = [this.#options.tables.rows, this.#options.tables.flows]
     const run = rows.find(rows.optional.number(row, 'lastRun'))
     const state = rows.state(run)
     return (state === RowState.reserved || (state === RowState.job && flows.heldAs(run) !== 'failed')) &&
@@ -112,7 +112,7 @@ export class JobRuns implements Runs {
   }
 
   #jobsOf (row: number, body: Uint8Array): ScheduledJobs<TemplateJob> {
-    const rows = this.#options.rows()
+    const rows = this.#options.tables.rows
     const { isPacked, key, keepMs } = rows.optional.of(row)!
     if (isPacked === 1) return unpackJobs(body)
     const { tube, priority, ttrMs } = rows.jobs!.get(row)

@@ -4,21 +4,21 @@ import { ErrorCode } from '../../../domain/error-code.ts'
 import { endlessPauseMs } from '../../../domain/job-bounds.ts'
 import { jobMatcher } from '../../../domain/job-search.ts'
 import { createdMsOf } from '../../../pending/body.ts'
-import type { Outbox, Reply } from '../../../runtime/actor.ts'
-import { type Claim, describe } from './claims.ts'
+import type { Outbox } from '../../../runtime/actor.ts'
+import { describe } from './claims.ts'
 import { jobBytes } from './job-bodies.ts'
 import { noHistory } from './job-histories.ts'
 import { allTubesMax } from '../job-limits.ts'
 import type { JobParts } from '../job-parts.ts'
 import { findJob, isResultDropped, outcomeOf, StoredPolicy } from '../job-rows.ts'
-import type { FindJob, JobFound, JobState, ListTubes, SeenJob, TubeCounts, TubesListed, UseTubes } from '../messages.ts'
-import { earlierState } from '../messages.ts'
+import type { FindJob, JobState, ListTubes, SeenJob, TubeCounts, UseTubes } from '../messages.ts'
+import { earlierState, emptyReply } from '../messages.ts'
 import { limitsView } from '../limits/limits-view.ts'
 import { never } from './pauses.ts'
 import type { Results } from '../flows/results.ts'
 import { searchStep, type Selection } from './search-step.ts'
 import type { Statuses } from '../flows/statuses.ts'
-import type { Tube, Tubes } from './tubes.ts'
+import type { Tube } from './tubes.ts'
 
 /** An actor that serves job clients (an edge) is considered gone if it sends no {@link UseTubes} for this long. */
 const edgeMsMax = 60_000
@@ -35,13 +35,26 @@ const reservationsMax = 100_000
 const agesMax = 65_536
 const tubeAgesMax = 4096
 
-export interface JobViewsOptions extends JobParts {
-  readonly tubes: () => Tubes<Claim>
+type Parts = JobParts<
+  'replica' |
+  'busy' |
+  'access' |
+  'jobLimits' |
+  'tables' |
+  'time' |
+  'responses' |
+  'bodies' |
+  'reservations' |
+  'histories' |
+  'progress'
+>
+export interface JobViewsOptions extends Parts {
   readonly results: Results
   readonly statuses: Statuses
 }
 
 export class JobViews {
+  readonly handlers = { 'find-job': this.handle.bind(this), 'list-tubes': this.handle.bind(this) }
   readonly #options: JobViewsOptions
   /** The last report of the tubes in use from each actor that serves job clients, and when it arrived. */
   readonly #edges = new Map<number, { readonly tubes: UseTubes['tubes'], readonly at: number }>()
@@ -64,7 +77,7 @@ export class JobViews {
 
   /** Leaves out new tubes above the limit. Each edge limits only its own, and a cluster may have hundreds of edges. */
   use ({ from, tubes: reported }: UseTubes, now: number): void {
-    const known = this.#options.tubes()
+    const known = this.#options.tables.tubes
     let room = allTubesMax(this.#options.jobLimits) - known.count
     const tubes = reported.filter(([name]) => known.find(name) !== undefined || --room >= 0)
     this.#count(tubes, 1)
@@ -83,7 +96,7 @@ export class JobViews {
   }
 
   #count (used: UseTubes['tubes'], times: number): void {
-    const tubes = this.#options.tubes()
+    const tubes = this.#options.tables.tubes
     for (const [name, using, watching] of used) {
       const tube = tubes.get(name)
       tube.using += times * using
@@ -93,65 +106,49 @@ export class JobViews {
   }
 
   handle (request: FindJob | ListTubes, out: Outbox): void {
-    const { busy, tubes, responses, now, dateMs } = this.#options
-    const done = (reply: Reply): void => responses.send(request, reply, out)
-    const read = (): void => responses.confirm(out, () => this.#respond(request, now(), dateMs(), out, done))
+    const { busy, tables, responses, time } = this.#options
+    const respond = (): void =>
+      request.kind === 'find-job' ? this.#find(request, time.now, time.dateMs, out) : this.#list(request, out)
+    const read = (): void => responses.confirm(out, respond)
     // A job leaves its tube's heap as soon as a change to it is in flight. Wait for the commit, or the search would
     // reflect an uncommitted change.
     const state = request.kind === 'find-job' && request.id === 0 ? request.state : undefined
     const isInHeap = state === 'ready' || state === 'delayed' || state === 'buried'
-    const row = isInHeap ? tubes().find(request.tube)?.lastPicked(state) ?? -1 : -1
+    const row = isInHeap ? tables.tubes.find(request.tube)?.lastPicked(state) ?? -1 : -1
     if (busy.has(row)) busy.wait(row, read)
     else read()
   }
 
-  #respond (
-    request: FindJob | ListTubes,
-    now: number,
-    dateMs: number,
-    out: Outbox,
-    done: (reply: Reply) => void
-  ): void {
-    if (request.kind === 'find-job') return this.#find(request, now, dateMs, out, done)
-    this.#expire(now)
-    const { tube: name, limit, correlation } = request
-    const all = name === ''
-      ? [...this.#options.tubes().all]
-      : [this.#options.tubes().find(name)].filter(tube => tube !== undefined)
-    const found = all.filter(tube => this.#options.access.shows(request, Operation.Describe, tube.name))
+  #list (request: ListTubes, out: Outbox): void {
+    const { tables: { tubes }, access, time, responses } = this.#options
+    this.#expire(time.now)
+    const { tube: name, limit } = request
+    const all = name === '' ? [...tubes.all] : [tubes.find(name)].filter(tube => tube !== undefined)
+    const found = all.filter(tube => access.shows(request, Operation.Describe, tube.name))
     const shown = firstByName(found, limit)
     const ages = Math.min(tubeAgesMax, Math.ceil(agesMax / shown.length))
-    done(
-      {
-        kind: 'tubes-listed',
-        correlation,
-        errorCode: ErrorCode.NONE,
-        tubes: shown.map(tube => this.#countsOf(tube, ages, name !== '', dateMs)),
-        omitted: found.length - shown.length
-      } as TubesListed
-    )
+    const counts = shown.map(tube => this.#countsOf(tube, ages, name !== '', time.dateMs))
+    responses.succeed(request, { tubes: counts, omitted: found.length - shown.length }, out)
   }
 
-  #find (request: FindJob, now: number, dateMs: number, out: Outbox, done: (reply: Reply) => void): void {
-    const { id, withBody, search, correlation } = request
-    const { store, bodies, histories } = this.#options
-    const { rows } = store()
+  #find (request: FindJob, now: number, dateMs: number, out: Outbox): void {
+    const { id, withBody, search } = request
+    const { tables, bodies, histories, responses } = this.#options
+    const { rows } = tables
     const { found, ...next } = this.#select(request)
-    if (found.length === 0) {
-      return done({ kind: 'job-found', correlation, errorCode: ErrorCode.NONE, jobs: [], ...next } as JobFound)
-    }
+    if (found.length === 0) return responses.succeed(request, { jobs: [], ...next }, out)
     const stack = id === 0 ? '' : rows.optional.text(found[0]!, 'stack')
     const jobs = found.map(row => ({ ...this.#describe(row, now, dateMs), dueMs: rows.due(row) }))
     const segments = found.map(row => rows.place(row).segment)
     this.#readings++
     // The creation time of a job is stored in its body.
-    bodies.read(found, store(), out, read => {
+    bodies.read(found, tables.store, out, read => {
       this.#readings--
       const isRead = found.every((_, index) => read[index] !== undefined)
       // A file may have been deleted because its jobs have ended or were relocated meanwhile.
       const hasLeft = (row: number, index: number): boolean =>
         rows.find(jobs[index]!.id) !== row || rows.place(row).segment !== segments[index]
-      if (!isRead && found.some(hasLeft)) return this.#find(request, now, dateMs, out, done)
+      if (!isRead && found.some(hasLeft)) return this.#find(request, now, dateMs, out)
       const seen = (isRead ? jobs : []).map(({ dueMs, lastError, progress, trace, ...job }, index) => {
         const whole = read[index]!
         const createdMs = createdMsOf(whole)
@@ -166,29 +163,23 @@ export class JobViews {
         return { ...job, ...quotes, delayMs, createdMs, body: withBody ? jobBytes(whole)! : noBody }
       })
       const matches = search && jobMatcher(search.text)
-      done(
-        {
-          kind: 'job-found',
-          correlation,
-          errorCode: isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR,
-          jobs: matches === undefined ? seen : seen.filter(({ body, lastError }) => matches(body, lastError)),
-          ...next
-        } as JobFound
-      )
+      const shown = matches === undefined ? seen : seen.filter(({ body, lastError }) => matches(body, lastError))
+      const errorCode = isRead ? ErrorCode.NONE : ErrorCode.KAFKA_STORAGE_ERROR
+      responses.send(request, { ...emptyReply(request, errorCode), jobs: shown, ...next }, out)
     })
   }
 
   #select (request: FindJob): Selection {
     const { id, tube, state, limit, withBody, ownId, search } = request
-    const { replica, tubes, debounces, access, results, statuses } = this.#options
-    const rows = this.#options.rows()
+    const { replica, tables, access, results, statuses } = this.#options
+    const rows = tables.rows
     if (id !== 0 || ownId !== undefined) {
       const row = id === 0 ? rows.jobs!.findByKey(tube, ownId!) : findJob(rows, id)
-      const isShown = row !== -1 && !results.isExpired(row) && !debounces().isReplaced(row) &&
+      const isShown = row !== -1 && !results.isExpired(row) && !tables.debounces.isReplaced(row) &&
         access.allows(request, 'jobFind', withBody ? Operation.Read : Operation.Describe, rows.jobs!.tube(row))
       return { found: isShown ? [row] : [] }
     }
-    if (search === undefined || tubes().find(tube) === undefined) return { found: this.#first(tube, state, limit) }
+    if (search === undefined || tables.tubes.find(tube) === undefined) return { found: this.#first(tube, state, limit) }
     return searchStep(rows, replica.term, search.cursor, row => {
       if (rows.jobs!.tube(row) !== tube) return false
       const actual = statuses.stateOf(row)
@@ -198,8 +189,8 @@ export class JobViews {
 
   /** Returns the jobs of a tube that will leave the given state first, as many as fit into one response. */
   #first (name: string, state: JobState, limit: number): number[] {
-    const { rows } = this.#options.store()
-    const tube = this.#options.tubes().find(name)
+    const { rows } = this.#options.tables
+    const tube = this.#options.tables.tubes.find(name)
     const found: number[] = []
     if (tube === undefined) return found
     let bytes = 0
@@ -213,7 +204,7 @@ export class JobViews {
   }
 
   *#reservedIn (tube: string): Generator<number> {
-    const jobs = this.#options.store().rows.jobs!
+    const jobs = this.#options.tables.rows.jobs!
     let left = reservationsMax
     for (const { row } of this.#options.reservations.inOrder()) {
       if (jobs.tube(row) === tube) yield row
@@ -222,9 +213,9 @@ export class JobViews {
   }
 
   #describe (row: number, now: number, dateMs: number): Omit<SeenJob, 'createdMs' | 'body'> {
-    const { store, reservations, histories, progress, statuses } = this.#options
-    const { rows } = store()
-    const job = describe(row, store())
+    const { tables, reservations, histories, progress, statuses } = this.#options
+    const { rows } = tables
+    const job = describe(row, tables.store)
     const state = statuses.stateOf(row)
     const leftMs = state === 'delayed' || state === 'done'
       ? rows.due(row) - dateMs
@@ -246,8 +237,8 @@ export class JobViews {
 
   /** Describes the job's result and its place in a flow, as far as it has them. */
   #optionsOf (row: number): Partial<SeenJob> {
-    const rows = this.#options.rows()
-    const flows = this.#options.flows()
+    const rows = this.#options.tables.rows
+    const flows = this.#options.tables.flows
     const { keepMs, keepFailedMs, debounceId, parent, onChildFailure } = rows.optional.of(row) ?? {}
     const outcome = outcomeOf(rows, row)
     return {
@@ -264,15 +255,15 @@ export class JobViews {
     }
   }
 
-  #countsOf (tube: Tube<Claim>, ages: number, isAlone: boolean, dateMs: number): TubeCounts {
-    const { tubes, store } = this.#options
+  #countsOf (tube: Tube, ages: number, isAlone: boolean, dateMs: number): TubeCounts {
+    const { tables } = this.#options
     const { name, counts, waiting, using, watching, totals, pause } = tube
-    const pauseEndMs = pause === -1 ? 0 : store().rows.due(pause)
+    const pauseEndMs = pause === -1 ? 0 : tables.rows.due(pause)
     const pauseLeftMs = pauseEndMs === never ? endlessPauseMs : Math.max(0, pauseEndMs - dateMs)
     return {
       name,
       ...counts,
-      oldestReadyMs: tubes().oldestReadyMs(tube, ages, dateMs),
+      oldestReadyMs: tables.tubes.oldestReadyMs(tube, ages, dateMs),
       ...limitsView(tube, isAlone),
       waiting: waiting.size,
       using,

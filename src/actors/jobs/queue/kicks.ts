@@ -1,12 +1,9 @@
 /** Makes a tube's buried or delayed jobs ready, a limited number per turn, because there may be millions. */
-import { ErrorCode } from '../../../domain/error-code.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { Claim } from './claims.ts'
 import type { JobChanges } from './job-changes.ts'
 import type { JobParts } from '../job-parts.ts'
-import type { JobsKicked, KickJobs } from '../messages.ts'
+import type { KickJobs } from '../messages.ts'
 import type { Placement } from './placement.ts'
-import type { Tubes } from './tubes.ts'
 
 const kicksPerTurn = 8192
 
@@ -16,13 +13,13 @@ interface Kick {
   readonly from: 'buried' | 'delayed'
 }
 
-export interface KicksOptions extends JobParts {
-  readonly tubes: () => Tubes<Claim>
+export interface KicksOptions extends JobParts<'replica' | 'busy' | 'tables' | 'responses'> {
   readonly changes: JobChanges
   readonly placement: Placement
 }
 
 export class Kicks {
+  readonly handlers = { 'kick-jobs': this.handle.bind(this) }
   readonly #options: KicksOptions
 
   constructor (options: KicksOptions) {
@@ -30,8 +27,8 @@ export class Kicks {
   }
 
   handle (request: KickJobs, out: Outbox): void {
-    const { busy, tubes } = this.#options
-    const tube = tubes().find(request.tube)
+    const { busy, tables } = this.#options
+    const tube = tables.tubes.find(request.tube)
     // A kick goes to delayed jobs only if none is buried, so wait if every buried job has a change in flight.
     const row = tube?.buried.count === 0 ? tube.lastPicked('buried') : -1
     const from = tube?.counts.buried === 0 && request.buriedOnly !== true ? 'delayed' : 'buried'
@@ -40,10 +37,10 @@ export class Kicks {
   }
 
   #kick (kick: Kick, out: Outbox): void {
-    const { replica, busy, tubes, changes, placement, responses } = this.#options
+    const { replica, busy, tables, changes, placement, responses } = this.#options
     const { request } = kick
     const wanted = Math.min(kicksPerTurn, request.limit - kick.count)
-    const heap = tubes().find(request.tube)?.[kick.from]
+    const heap = tables.tubes.find(request.tube)?.[kick.from]
     if (kick.count === 0 && !replica.canAppend) return responses.fail(request, out)
     let open = 0
     let busyRow = -1
@@ -61,8 +58,6 @@ export class Kicks {
     }
     if (open > 0) return out.turnEnd()
     if (busyRow !== -1) return busy.wait(busyRow, () => this.#kick(kick, out))
-    const { correlation } = request
-    const reply: JobsKicked = { kind: 'jobs-kicked', correlation, errorCode: ErrorCode.NONE, count: kick.count }
-    responses.confirm(out, () => responses.send(request, reply, out))
+    responses.confirm(out, () => responses.succeed(request, { count: kick.count }, out))
   }
 }

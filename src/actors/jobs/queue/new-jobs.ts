@@ -10,7 +10,6 @@ import type { Offset } from '../../../base/ids.ts'
 import type { Columns } from '../../../pending/entries.ts'
 import { RowState } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { Claim } from './claims.ts'
 import { putBytesMax } from './job-entries.ts'
 import { type JobNumbers, numberJobs, scopedKey } from './job-numbers.ts'
 import type { JobParts } from '../job-parts.ts'
@@ -18,7 +17,6 @@ import { optionalColumnsOf, StoredOutcome } from '../job-rows.ts'
 import type { NewJob, PauseTube, PutJobs, RetryToken, SetLimits } from '../messages.ts'
 import { type Receipts, wasDone } from './receipts.ts'
 import type { Results } from '../flows/results.ts'
-import type { Tubes } from './tubes.ts'
 
 /** The due time that is stored for a job without a delay. It is 0, so that setting the clock back cannot delay it. */
 export const atOnce = 0
@@ -55,11 +53,11 @@ interface PutInFlight extends Put {
   readonly keys: readonly string[]
 }
 
-export interface NewJobsOptions extends JobParts {
+type Parts = JobParts<'replica' | 'busy' | 'jobLimits' | 'tables' | 'responses' | 'entries' | 'bodies'>
+export interface NewJobsOptions extends Parts {
   /** The partition's state on every replica. `highestJob` is the highest job id ever assigned. */
   readonly state: { highestJob: number, pendingFrom: Offset | undefined }
   readonly limits: () => { readonly pendingRowsMax: number }
-  readonly tubes: () => Tubes<Claim>
   readonly results: Results
   readonly receipts: Receipts
   readonly respond: (put: Put, out: Outbox) => void
@@ -96,8 +94,8 @@ export class NewJobs {
    * @param jobs      the request's jobs, or copies of them
    */
   put (request: PutJobs, hasSpace: boolean, dateMs: number, out: Outbox, jobs = request.jobs): void {
-    const { replica, store, entries, confirm, state, respond, responses, receipts } = this.#options
-    const { rows } = store()
+    const { replica, tables, entries, responses, state, respond, receipts } = this.#options
+    const { rows } = tables
     const bytes = jobs.reduce((sum, job) => sum + job.body.length + debounceBytes(job), 0)
     if (bytes > putBytesMax) return responses.reject(request, ErrorCode.MESSAGE_TOO_LARGE, out)
     const newTubes = this.#newTubesOf(jobs)
@@ -138,7 +136,7 @@ export class NewJobs {
     const put = { request, ids, known, newJobs, newTubes, newKeys, bytes: allBytes, keys, end: 0 }
     const hasReceipt = request.retry !== undefined && hasSpace && replica.canAppend
     if (hasReceipt) receipts.write(request, { ids, known })
-    else if (newJobs === 0) return confirm(out, () => respond(put, out))
+    else if (newJobs === 0) return responses.confirm(out, () => respond(put, out))
     this.#add(put, 1)
     this.#ofTurn.push(put)
     out.turnEnd()
@@ -187,23 +185,23 @@ export class NewJobs {
   }
 
   #storesTrace (bytesLeft: number): boolean {
-    const { rows, jobLimits } = this.#options
-    return bytesLeft >= 0 && rows().optional.textMemory('trace') < jobLimits.tracesBytesMax
+    const { tables, jobLimits } = this.#options
+    return bytesLeft >= 0 && tables.rows.optional.textMemory('trace') < jobLimits.tracesBytesMax
   }
 
   /** Explains why there is no capacity for the jobs' fairness keys or debounce ids, or returns undefined. */
   #excessOf (jobs: readonly NewJob[], newKeys: number): string | undefined {
-    const { tubes, debounces, jobLimits: { keysMax, debounceIdsMax } } = this.#options
-    if (newKeys > 0 && tubes().keyCount + this.#keys + newKeys > keysMax) {
+    const { tables, jobLimits: { keysMax, debounceIdsMax } } = this.#options
+    if (newKeys > 0 && tables.tubes.keyCount + this.#keys + newKeys > keysMax) {
       return `at most ${keysMax} keys may have unfinished jobs: let workers catch up, or use fewer keys`
     }
-    const isFull = debounces().count >= debounceIdsMax &&
-      jobs.some(({ tube, debounceId }) => debounceId !== undefined && !debounces().has(tube, debounceId))
+    const isFull = tables.debounces.count >= debounceIdsMax &&
+      jobs.some(({ tube, debounceId }) => debounceId !== undefined && !tables.debounces.has(tube, debounceId))
     return isFull ? `at most ${debounceIdsMax} debounce ids may have unfinished jobs: let workers catch up` : undefined
   }
 
   #exists ({ tube, ownId }: NewJob): boolean {
-    return ownId !== '' && this.#options.rows().jobs!.findByKey(tube, ownId) !== -1
+    return ownId !== '' && this.#options.tables.rows.jobs!.findByKey(tube, ownId) !== -1
   }
 
   /** Whether the limits allow one more job with an idempotency key, if it adds no tube and no fairness key. */
@@ -213,10 +211,10 @@ export class NewJobs {
 
   /** Whether the limits allow the jobs of a scheduled flow. */
   hasCapacityFor (jobs: readonly NewJob[]): boolean {
-    const { tubes, jobLimits: { keysMax } } = this.#options
+    const { tables, jobLimits: { keysMax } } = this.#options
     const newKeys = this.#newKeysOf(jobs)
     return this.#limitError(jobs, this.#newTubesOf(jobs)) === ErrorCode.NONE &&
-      (newKeys === 0 || tubes().keyCount + this.#keys + newKeys <= keysMax)
+      (newKeys === 0 || tables.tubes.keyCount + this.#keys + newKeys <= keysMax)
   }
 
   /**
@@ -225,7 +223,9 @@ export class NewJobs {
    */
   admit (tube: string, idempotencyKey: string, count: number): (() => void) | undefined {
     const key = scopedKey(tube, idempotencyKey)
-    if (this.#waiting.has(key) || this.#options.rows().jobs!.findByKey(tube, idempotencyKey) !== -1) return undefined
+    if (this.#waiting.has(key) || this.#options.tables.rows.jobs!.findByKey(tube, idempotencyKey) !== -1) {
+      return undefined
+    }
     const waiting: Array<() => void> = []
     this.#waiting.set(key, waiting)
     this.#count += count
@@ -238,7 +238,7 @@ export class NewJobs {
 
   /** Returns an upper bound: a new tube is counted again if its jobs are not adjacent in the request. */
   #newTubesOf (jobs: readonly NewJob[]): number {
-    const table = this.#options.store().rows.jobs!
+    const table = this.#options.tables.rows.jobs!
     let count = 0
     for (let i = 0; i < jobs.length; i++) {
       const { tube } = jobs[i]!
@@ -248,7 +248,7 @@ export class NewJobs {
   }
 
   #newKeysOf (jobs: readonly NewJob[]): number {
-    const tubes = this.#options.tubes()
+    const tubes = this.#options.tables.tubes
     let keys: Set<string> | undefined
     for (const job of jobs) {
       const { tube, key } = job
@@ -259,8 +259,8 @@ export class NewJobs {
   }
 
   #limitError (jobs: readonly NewJob[], newTubes: number): number {
-    const { store, limits, results, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
-    const { rows } = store()
+    const { tables, limits, results, jobLimits: { tubesMax, idempotencyKeysBytesMax, putsBytesMax } } = this.#options
+    const { rows } = tables
     const { tubeCount, idempotencyKeysBytes } = rows.jobs!
     const isFull =
       rows.count - rows.countIn(RowState.receipt) - this.scheduleReceipts - results.expiringCount + this.#count +
@@ -293,7 +293,7 @@ export class NewJobs {
    * for when that entry is applied. Otherwise returns undefined.
    */
   #waitingFor (jobs: readonly NewJob[], out: Outbox): ((again: () => void) => void) | undefined {
-    const { busy, store, results } = this.#options
+    const { busy, tables, results } = this.#options
     // Search from the end: once the last key is free, the earlier ones are free too.
     for (let i = jobs.length - 1; i >= 0; i--) {
       const { tube, ownId } = jobs[i]!
@@ -304,7 +304,7 @@ export class NewJobs {
           waiting.push(again)
         }
       }
-      const row = store().rows.jobs!.findByKey(tube, ownId)
+      const row = tables.rows.jobs!.findByKey(tube, ownId)
       // An expired result gives up its key now, rather than at the next sweep.
       if (row !== -1 && !busy.has(row) && results.isExpired(row)) {
         results.remove(row)

@@ -4,25 +4,25 @@
 import { ErrorCode } from '../../../domain/error-code.ts'
 import { RowState } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
-import type { Claim } from './claims.ts'
 import type { JobParts } from '../job-parts.ts'
 import type { PauseTube } from '../messages.ts'
 import type { NewJobs } from './new-jobs.ts'
 import type { Receipts } from './receipts.ts'
-import type { Tube, Tubes } from './tubes.ts'
+import type { Tube } from './tubes.ts'
 
 /** Ids of pauses are above those of all jobs. */
 const firstId = 2 ** 52
 /** The due time of a pause without end. */
 export const never = 2 ** 52
 
-export interface PausesOptions extends JobParts {
-  readonly tubes: () => Tubes<Claim>
+type Parts = JobParts<'replica' | 'busy' | 'jobLimits' | 'tables' | 'time' | 'responses' | 'entries'>
+export interface PausesOptions extends Parts {
   readonly newJobs: NewJobs
   readonly receipts: Receipts
 }
 
 export class Pauses {
+  readonly handlers = { 'pause-tube': this.handle.bind(this) }
   readonly #options: PausesOptions
   /** For each tube, the requests that wait until the row of an earlier request is committed. */
   readonly #waiting = new Map<string, PauseTube[]>()
@@ -33,21 +33,21 @@ export class Pauses {
   }
 
   handle (request: PauseTube, out: Outbox): void {
-    const { replica, busy, tubes, entries, receipts, confirm, dateMs, responses } = this.#options
+    const { replica, busy, tables, entries, receipts, responses, time } = this.#options
     const { pauseMs, isEndless = false, tube: name } = request
     const waiting = this.#waiting.get(name)
     if (waiting !== undefined) {
       waiting.push(request)
       return
     }
-    const row = tubes().find(name)?.pause ?? (isEndless ? -1 : undefined)
+    const row = tables.tubes.find(name)?.pause ?? (isEndless ? -1 : undefined)
     if (row === undefined) return responses.done(request, false, out)
     if (busy.has(row)) return busy.wait(row, () => this.handle(request, out))
     if (!replica.canAppend) return responses.fail(request, out)
     const committed = (): void => this.#respond(request, out)
     // The tube is not paused, so nothing is written. Confirm leadership, as a newer leader may have paused it.
-    if (row === -1 && pauseMs <= 0) return confirm(out, committed)
-    const due = isEndless ? never : dateMs() + pauseMs
+    if (row === -1 && pauseMs <= 0) return responses.confirm(out, committed)
+    const due = isEndless ? never : time.dateMs + pauseMs
     if (row === -1) this.#create(request, due, out)
     else if (pauseMs > 0) receipts.cover(request, () => entries.change(row, { due }, committed))
     else receipts.cover(request, () => entries.end(row, 0, committed))
@@ -72,11 +72,11 @@ export class Pauses {
   }
 
   /** Ends the tube's pause if its time is over. */
-  endIfDue (tube: Tube<Claim>): void {
-    const { busy, rows, tubes, entries, dateMs } = this.#options
+  endIfDue (tube: Tube): void {
+    const { busy, tables, entries, time } = this.#options
     const { pause } = tube
-    if (pause === -1 || rows().due(pause) > dateMs()) return
-    if (busy.has(pause)) busy.wait(pause, () => tubes().time(tube))
+    if (pause === -1 || tables.rows.due(pause) > time.dateMs) return
+    if (busy.has(pause)) busy.wait(pause, () => tables.tubes.time(tube))
     else entries.end(pause, 0, () => {})
   }
 
@@ -85,17 +85,17 @@ export class Pauses {
   }
 
   #create (request: PauseTube, due: number, out: Outbox): void {
-    const { rows, newJobs, responses, dateMs, jobLimits: { pausedTubesMax } } = this.#options
-    if (due === never && rows().countIn(RowState.pause) + this.#waiting.size >= pausedTubesMax) {
+    const { tables, newJobs, responses, time, jobLimits: { pausedTubesMax } } = this.#options
+    if (due === never && tables.rows.countIn(RowState.pause) + this.#waiting.size >= pausedTubesMax) {
       const text = `at most ${pausedTubesMax} tubes may be paused: resume those that are no longer used`
       return responses.reject(request, ErrorCode.POLICY_VIOLATION, out, text)
     }
-    newJobs.putSetting(this.#nextId++, request, { state: RowState.pause, due }, dateMs())
+    newJobs.putSetting(this.#nextId++, request, { state: RowState.pause, due }, time.dateMs)
     this.#waiting.set(request.tube, [])
   }
 
   #respond (request: PauseTube, out: Outbox): void {
-    const tube = this.#options.tubes().find(request.tube)
+    const tube = this.#options.tables.tubes.find(request.tube)
     if (tube !== undefined) {
       tube.totals.pauses++
       if (tube.pause !== -1) tube.pauseMs = request.pauseMs

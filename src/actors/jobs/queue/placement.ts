@@ -5,7 +5,7 @@
 import { RowState } from '../../../pending/rows.ts'
 import type { Outbox } from '../../../runtime/actor.ts'
 import type { Cancellations } from '../flows/cancellations.ts'
-import type { Claim, Claims } from './claims.ts'
+import type { Claims } from './claims.ts'
 import type { FlowCancels } from '../flows/flow-cancels.ts'
 import type { InheritedReservations } from './inherited-reservations.ts'
 import type { JobParts } from '../job-parts.ts'
@@ -14,14 +14,14 @@ import type { LimitRows } from '../limits/limit-rows.ts'
 import type { Pauses } from './pauses.ts'
 import type { Receipts } from './receipts.ts'
 import type { Results } from '../flows/results.ts'
-import type { Tube, Tubes } from './tubes.ts'
+import type { Tube } from './tubes.ts'
 import type { Waiters } from '../flows/waiters.ts'
 
 /** The maximum number of rows that a new leader places in one event loop turn. A job of a flow takes about 1 µs. */
 const rowsPerTurn = 16_384
 
-export interface PlacementOptions extends JobParts {
-  readonly tubes: () => Tubes<Claim>
+type Parts = JobParts<'busy' | 'tables' | 'time' | 'deadlineOf' | 'reservations' | 'progress'>
+export interface PlacementOptions extends Parts {
   readonly inherited: InheritedReservations
   readonly claims: Claims
   readonly views: JobViews
@@ -57,7 +57,7 @@ export class Placement {
 
   /** Places the next rows of a new leader. Call it until {@link isComplete}. */
   step (out: Outbox): void {
-    const rows = this.#options.rows()
+    const rows = this.#options.tables.rows
     const end = Math.min(rows.end, this.#placedEnd + rowsPerTurn)
     for (let row = this.#placedEnd; row < end; row++) if (rows.state(row) !== 0) this.place(row, out)
     this.#placedEnd = end
@@ -73,15 +73,15 @@ export class Placement {
   set (row: number, out: Outbox): void {
     // A new leader will reach this row later.
     if (!this.#isComplete && row >= this.#placedEnd) return
-    const isNew = this.#options.tubes().isNew(row)
+    const isNew = this.#options.tables.tubes.isNew(row)
     const tube = this.place(row, out)
     if (isNew && tube !== undefined) tube.totals.put++
   }
 
   /** Places a row according to its state. Returns its tube if the row is an unfinished job. */
-  place (row: number, out: Outbox): Tube<Claim> | undefined {
-    const { reservations, progress, tubes, claims, pauses, results, cancellations, dateMs, deadlineOf } = this.#options
-    const rows = this.#options.rows()
+  place (row: number, out: Outbox): Tube | undefined {
+    const { reservations, progress, tables, claims, pauses, results, cancellations, time, deadlineOf } = this.#options
+    const rows = tables.rows
     const state = rows.state(row)
     this.#out = out
     if (state !== RowState.reserved) {
@@ -120,7 +120,7 @@ export class Placement {
         this.#options.receipts.place(row)
         return undefined
       case RowState.pause:
-        tubes().put(row, dateMs())
+        tables.tubes.put(row, time.dateMs)
         pauses.seen(rows.id(row))
         return undefined
       // The leader's schedules index these rows themselves.
@@ -140,22 +140,22 @@ export class Placement {
     }
   }
 
-  #placeJob (row: number): Tube<Claim> {
-    const { flows, debounces, flowCancels, tubes, waiters, dateMs } = this.#options
-    flows().update(row)
-    debounces().update(row)
+  #placeJob (row: number): Tube {
+    const { tables, flowCancels, waiters, time } = this.#options
+    tables.flows.update(row)
+    tables.debounces.update(row)
     flowCancels.placed(row)
     waiters.placed(row)
-    return tubes().put(row, dateMs())
+    return tables.tubes.put(row, time.dateMs)
   }
 
   /** Places a job again whose row is unchanged, because a job that it depends on has changed. */
   refresh (row: number): void {
-    const { rows, busy, results, tubes, dateMs } = this.#options
-    if (rows().state(row) === RowState.done) return results.place(row)
+    const { tables, busy, results, time } = this.#options
+    if (tables.rows.state(row) === RowState.done) return results.place(row)
     if (busy.has(row)) {
       // The counts must not show a job as blocked by children that they show as finished.
-      if (rows().state(row) === RowState.job && tubes().isHeldBack(row)) tubes().put(row, dateMs())
+      if (tables.rows.state(row) === RowState.job && tables.tubes.isHeldBack(row)) tables.tubes.put(row, time.dateMs)
       this.setAside(row)
     } else {
       this.place(row, this.#out)
@@ -164,8 +164,8 @@ export class Placement {
 
   /** Takes a job with a log entry in flight out of its tube's heap, so that it is not picked until that is applied. */
   setAside (row: number): void {
-    const { tubes, busy } = this.#options
-    tubes().pick(row)
+    const { tables, busy } = this.#options
+    tables.tubes.pick(row)
     busy.wait(row, (outcome, out) => {
       if (outcome !== undefined) return
       // An earlier waiter may have written the next entry.
@@ -176,14 +176,14 @@ export class Placement {
 
   /** Called when a row was removed. */
   ended (row: number, id: number, out: Outbox): void {
-    const { reservations, progress, claims, flows, debounces, flowCancels, results } = this.#options
-    const tubes = this.#options.tubes()
+    const { reservations, progress, claims, tables, flowCancels, results } = this.#options
+    const tubes = tables.tubes
     this.#out = out
     reservations.end(row)
     progress.delete(row)
     results.end(row)
-    flows().end(row)
-    debounces().end(id)
+    tables.flows.end(row)
+    tables.debounces.end(id)
     flowCancels.expiring.delete(row)
     const tube = tubes.end(row)
     if (tube === undefined) return this.#options.limitRows.ended(id, out)
@@ -199,17 +199,17 @@ export class Placement {
   /** Whether the store may give a row another number. It may if only a heap refers to the row by its number. */
   canMove (row: number): boolean {
     if (!this.#isComplete) return this.#placedEnd === 0
-    const state = this.#options.rows().state(row)
+    const state = this.#options.tables.rows.state(row)
     if (state === RowState.limits || state === RowState.schedule || state === RowState.receipt) return true
-    return this.#options.tubes().isInOrder(row) && !this.#options.views.isReading
+    return this.#options.tables.tubes.isInOrder(row) && !this.#options.views.isReading
   }
 
   /** Called when the store has moved a row to another number. `from` is now free. */
   moved (from: number, to: number): void {
     if (!this.#isComplete) return
-    const { tubes, flows, results, flowCancels, receipts } = this.#options
-    tubes().move(from, to)
-    flows().move(from, to)
+    const { tables, results, flowCancels, receipts } = this.#options
+    tables.tubes.move(from, to)
+    tables.flows.move(from, to)
     results.move(from, to)
     flowCancels.expiring.move(from, to)
     receipts.move(from, to)
@@ -218,10 +218,10 @@ export class Placement {
   /** Called when the store uses fewer row numbers than before. */
   shrunk (): void {
     if (!this.#isComplete) return
-    const { rows, tubes, results, flowCancels, receipts } = this.#options
-    tubes().resize()
+    const { tables, results, flowCancels, receipts } = this.#options
+    tables.tubes.resize()
     results.shrink()
-    flowCancels.expiring.shrink(rows().end)
-    receipts.shrink(rows().end)
+    flowCancels.expiring.shrink(tables.rows.end)
+    receipts.shrink(tables.rows.end)
   }
 }

@@ -14,8 +14,7 @@ import { DueRows } from './due-rows.ts'
 import { jobBytes } from './job-bodies.ts'
 import type { JobParts } from '../job-parts.ts'
 import { callOf } from '../job-responses.ts'
-import { type JobRequest, reject, rejections, type Retried, type RetryToken } from '../messages.ts'
-import type { ResultsHost } from '../flows/results.ts'
+import { type JobRequest, reject, type Retried, type RetryToken } from '../messages.ts'
 
 /** The ids of these rows lie between those of pauses and of limits. */
 const firstId = 2 ** 52 + 2 ** 49
@@ -34,7 +33,9 @@ const clamp = (value: number, min: number, max: number): number => Math.min(max,
 /** The receipt of a request whose response is `job-done`. */
 export const wasDone = { isDone: true } as const
 
-export interface ReceiptsOptions extends JobParts, Pick<ResultsHost, 'isDiskFull'> {}
+export type ReceiptsOptions = JobParts<
+  'busy' | 'jobLimits' | 'tables' | 'time' | 'featureLevel' | 'responses' | 'entries' | 'bodies' | 'isDiskFull'
+>
 
 export class Receipts {
   /** By monotonic time, so that setting the date removes no receipt. */
@@ -63,12 +64,12 @@ export class Receipts {
     if (count === 0) return Infinity
     return count > this.#options.jobLimits.receiptsMax
       ? 0
-      : Math.ceil(nextDue / sweepMs) * sweepMs - this.#options.now()
+      : Math.ceil(nextDue / sweepMs) * sweepMs - this.#options.time.now
   }
 
   /** Opens a request, and returns whether it must be served. If it repeats another, it gets its response here. */
   admit (request: JobRequest & Retried, out: Outbox): boolean {
-    const { responses, store, bodies } = this.#options
+    const { responses, tables, bodies } = this.#options
     const call = callOf(request)
     if (call !== undefined && responses.calls.has(call)) {
       reject(request, ErrorCode.REQUEST_TIMED_OUT, out, 'an earlier attempt of the request is not committed yet')
@@ -77,20 +78,18 @@ export class Receipts {
     responses.open.add(request)
     if (call === undefined) return true
     responses.calls.add(call)
-    const row = store().rows.jobs!.findByKey(noTube, call)
+    const row = tables.rows.jobs!.findByKey(noTube, call)
     if (row === -1) {
       const { ageMs } = request.retry!
-      if (ageMs === 0 || this.#options.now() - ageMs > this.#forgottenAt) return true
+      if (ageMs === 0 || this.#options.time.now - ageMs > this.#forgottenAt) return true
       const text = 'the request may have taken effect; the job queue has had too many others since to tell'
       responses.reject(request, ErrorCode.REQUEST_TIMED_OUT, out, text)
       return false
     }
-    const { kind, correlation } = request
-    bodies.read([row], store(), out, ([body]) => {
+    bodies.read([row], tables.store, out, ([body]) => {
       // The receipt may have been relocated meanwhile. A storage error would say that the call had no effect.
       if (body === undefined) return responses.reject(request, ErrorCode.REQUEST_TIMED_OUT, out)
-      const result = decode<object>(jobBytes(body)!)
-      responses.send(request, { ...rejections[kind], ...result, correlation, errorCode: ErrorCode.NONE }, out)
+      responses.succeed(request, decode<object>(jobBytes(body)!), out)
     })
     return false
   }
@@ -123,7 +122,7 @@ export class Receipts {
     if (sequence < (this.#newestOfSender.get(mark)?.sequence ?? 0)) return false
     const id = this.#put(retry, { optional: { mark } }, noBody)
     this.#newestOfSender.set(mark, { id, sequence })
-    const calledAt = this.#options.now() - ageMs
+    const calledAt = this.#options.time.now - ageMs
     const rival = this.#newest.get(key)
     if (rival !== undefined && rival.sender !== sender && calledAt < rival.calledAt) return false
     this.#newest.set(key, { id, sender, calledAt })
@@ -132,10 +131,10 @@ export class Receipts {
 
   place (row: number): void {
     if (this.#expiring.has(row)) return
-    const rows = this.#options.rows()
+    const rows = this.#options.tables.rows
     const [id, mark, sequence] = [rows.id(row), rows.optional.text(row, 'mark'), rows.jobs!.token(row)]
     this.#nextId = Math.max(this.#nextId, id + 1)
-    const [now, leftMs] = [this.#options.now(), rows.due(row) - this.#options.dateMs()]
+    const [now, leftMs] = [this.#options.time.now, rows.due(row) - this.#options.time.dateMs]
     // The clock of the leader that wrote the row may differ from this one.
     this.#expiring.set(row, now + clamp(leftMs, lateMsMax, keepMsMax))
     this.#byAge.set(row, now + clamp(keepMsMax + leftMs - rows.jobs!.ttrMs(row), 1, keepMsMax))
@@ -147,7 +146,7 @@ export class Receipts {
 
   processDue (): void {
     for (let left = removalsPerTurn; left > 0 && this.waitMs <= 0; left--) {
-      this.#remove(this.#expiring.nextDue <= this.#options.now() ? this.#expiring.first : this.#forgetOldest())
+      this.#remove(this.#expiring.nextDue <= this.#options.time.now ? this.#expiring.first : this.#forgetOldest())
     }
   }
 
@@ -175,7 +174,7 @@ export class Receipts {
   }
 
   #put ({ sequence, timeoutMs }: RetryToken, columns: Partial<JobColumns>, body: Uint8Array): number {
-    const dateMs = this.#options.dateMs()
+    const dateMs = this.#options.time.dateMs
     const keepMs = Math.min(timeoutMs + lateMsMax, keepMsMax)
     const { idempotencyKey = '', optional } = columns
     const state = RowState.receipt
@@ -195,11 +194,11 @@ export class Receipts {
   }
 
   #remove (row: number): void {
-    const { busy, rows, entries } = this.#options
+    const { busy, tables, entries } = this.#options
     this.#expiring.delete(row)
     this.#byAge.delete(row)
     if (busy.has(row)) return busy.wait(row, () => this.#remove(row))
-    const [id, mark] = [rows().id(row), rows().optional.text(row, 'mark')]
+    const [id, mark] = [tables.rows.id(row), tables.rows.optional.text(row, 'mark')]
     const key = mark.slice(mark.indexOf(' ') + 1)
     if (this.#newestOfSender.get(mark)?.id === id) this.#newestOfSender.delete(mark)
     if (this.#newest.get(key)?.id === id) this.#newest.delete(key)

@@ -18,9 +18,32 @@ import { copied, IndexHeap, type IndexOrder, Places } from '../../../base/collec
 import { Numbered } from '../../../base/collections/numbered.ts'
 import type { JobTable } from '../../../pending/job-table.ts'
 import { type Rows, RowState } from '../../../pending/rows.ts'
+import type { TimerId } from '../../../runtime/actor.ts'
 import { Keys, type KeysOptions, RowKeys } from '../limits/keys.ts'
 import type { Limiter } from '../limits/limiter.ts'
-import type { JobState, TubeCounts } from '../messages.ts'
+import type { ClaimedJob, ClaimJob, ClaimJobs, JobState, TubeCounts } from '../messages.ts'
+
+/** A worker's request for jobs, while the leader serves it; see claims.ts. */
+export interface Claim {
+  request: ClaimJobs | ClaimJob
+  tubes: readonly Tube[]
+  readonly limit: number
+  readonly jobs: ClaimedJob[]
+  bytes: number
+  /** The monotonic time at which its jobs were picked. */
+  pickedAt: number
+  /** The number of commits that the claim awaits: those of its reservations, or one before it looks again. */
+  open: number
+  /** Whether the claim has stopped waiting for more jobs. */
+  isEnded: boolean
+  /** Whether the worker is gone, so that any jobs reserved for this claim are released again. */
+  isAbandoned: boolean
+  /**
+   * The row of the next job in order, if the claim waits until that job's body has been copied out of an old segment.
+   */
+  awaitedRow?: number
+  timer: TimerId | undefined
+}
 
 /** Jobs with a smaller priority count as urgent, as in beanstalkd. */
 const urgentBelow = 1024
@@ -62,7 +85,7 @@ function countsOf (byStatus: readonly number[]): JobCounts {
   return { urgent, ready: plain + urgent, delayed, buried, blocked, failed, done, reserved }
 }
 
-export class Tube<Waiter> implements HeapItem {
+export class Tube implements HeapItem {
   /** A number that is unique among the existing tubes. */
   readonly id: number
   readonly name: string
@@ -92,7 +115,7 @@ export class Tube<Waiter> implements HeapItem {
   using = 0
   watching = 0
   /** The claims that wait for a job of this tube, in order of arrival. */
-  readonly waiting = new Set<Waiter>()
+  readonly waiting = new Set<Claim>()
   /** The totals since this replica became the leader. */
   readonly totals = { put: 0, deleted: 0, timeouts: 0, pauses: 0, exhausted: 0 }
 
@@ -174,7 +197,7 @@ export interface TubesOptions {
   readonly heldAs?: (row: number) => 'blocked' | 'failed' | 'replaced' | undefined
 }
 
-export class Tubes<Waiter> {
+export class Tubes {
   readonly #heldAs: TubesOptions['heldAs']
   readonly #rows: Rows
   readonly #jobs: JobTable
@@ -186,11 +209,11 @@ export class Tubes<Waiter> {
   #readySince = new Uint32Array(0)
   readonly #rowKeys = new RowKeys()
   readonly #keysOptions: KeysOptions
-  readonly #byName = new Map<string, Tube<Waiter>>()
-  readonly #byNumber = new Numbered<Tube<Waiter>>()
+  readonly #byName = new Map<string, Tube>()
+  readonly #byNumber = new Numbered<Tube>()
   readonly #counts = noCounts()
   /** The tubes that have a delayed job or a pause, ordered by their next due time. */
-  readonly #timed = new Heap<Tube<Waiter>>()
+  readonly #timed = new Heap<Tube>()
   readonly #byPriority: IndexOrder
   readonly #byDue: IndexOrder
 
@@ -221,7 +244,7 @@ export class Tubes<Waiter> {
   get keyCount (): number {
     return this.#rowKeys.count
   }
-  get all (): MapIterator<Tube<Waiter>> {
+  get all (): MapIterator<Tube> {
     return this.#byName.values()
   }
   /** The next due time in milliseconds since 1970, or Infinity if there is none. */
@@ -229,23 +252,23 @@ export class Tubes<Waiter> {
     return this.#timed.first?.rank ?? Infinity
   }
 
-  find (name: string): Tube<Waiter> | undefined {
+  find (name: string): Tube | undefined {
     return this.#byName.get(name)
   }
 
   /** Returns the tube with this name, and creates it if necessary. */
-  get (name: string): Tube<Waiter> {
+  get (name: string): Tube {
     const found = this.#byName.get(name)
     if (found !== undefined) return found
     const heap = (order: string): IndexHeap =>
       new IndexHeap(order === 'due' ? this.#byDue : this.#byPriority, this.#places)
-    const tube = this.#byNumber.add(number => new Tube<Waiter>(number, name, heap))
+    const tube = this.#byNumber.add(number => new Tube(number, name, heap))
     this.#byName.set(name, tube)
     return tube
   }
 
   /** Removes a tube if it has no jobs or limits, and no connection or claim refers to it. */
-  drop (tube: Tube<Waiter>): void {
+  drop (tube: Tube): void {
     if (!tube.isEmpty || tube.limiter !== undefined || tube.using + tube.watching + tube.waiting.size > 0) return
     if (this.#byNumber.get(tube.id) !== tube) return
     this.#byName.delete(tube.name)
@@ -253,7 +276,7 @@ export class Tubes<Waiter> {
   }
 
   /** Returns the first ready job across these tubes that no pause or limit holds back, or -1. */
-  best (tubes: ReadonlyArray<Tube<Waiter>>): number {
+  best (tubes: readonly Tube[]): number {
     let best = -1
     for (const tube of tubes) {
       const { first } = tube.ready
@@ -300,7 +323,7 @@ export class Tubes<Waiter> {
   }
 
   /** Places a job or a pause according to the state in its row, and returns its tube. */
-  put (row: number, dateMs: number): Tube<Waiter> {
+  put (row: number, dateMs: number): Tube {
     const wasReady = isReady(this.#statuses[row]!)
     const status = this.#statusOf(row, dateMs)
     const tube = this.#uncount(row) ?? this.#enter(row)
@@ -316,7 +339,7 @@ export class Tubes<Waiter> {
   }
 
   /** Takes a job out of its heap while it has an entry in flight. Returns its tube, or undefined if it has none yet. */
-  pick (row: number): Tube<Waiter> | undefined {
+  pick (row: number): Tube | undefined {
     const tube = this.#takeOut(row)
     if (tube === undefined) return undefined
     const status = this.#statuses[row]! % picked
@@ -326,7 +349,7 @@ export class Tubes<Waiter> {
     return tube
   }
 
-  #takeOut (row: number): Tube<Waiter> | undefined {
+  #takeOut (row: number): Tube | undefined {
     const status = this.#statuses[row] ?? 0
     if (status === 0) return undefined
     const tube = this.#tube(row)
@@ -338,13 +361,13 @@ export class Tubes<Waiter> {
   }
 
   /** Removes a job from its tube. Its row number may be reused afterwards. */
-  end (row: number): Tube<Waiter> | undefined {
+  end (row: number): Tube | undefined {
     const tube = this.#uncount(row)
     tube?.keys?.leave(row)
     return tube
   }
 
-  #uncount (row: number): Tube<Waiter> | undefined {
+  #uncount (row: number): Tube | undefined {
     const tube = this.#takeOut(row)
     if (tube === undefined) return undefined
     const status = this.#statuses[row]!
@@ -370,7 +393,7 @@ export class Tubes<Waiter> {
   }
 
   /** Returns how long the oldest ready job has been ready. Only `rowsMax` jobs near the front are examined. */
-  oldestReadyMs ({ ready }: Tube<Waiter>, rowsMax: number, dateMs: number): number {
+  oldestReadyMs ({ ready }: Tube, rowsMax: number, dateMs: number): number {
     let since = Infinity
     for (const row of ready.some(rowsMax)) since = Math.min(since, this.#readySince[row]!)
     return since === Infinity ? 0 : Math.max(0, dateMs - 1000 * since)
@@ -389,7 +412,7 @@ export class Tubes<Waiter> {
   }
 
   /** Recomputes the tube's next due time. */
-  time (tube: Tube<Waiter>): void {
+  time (tube: Tube): void {
     const { first } = tube.delayed
     const due = Math.min(
       first === -1 ? Infinity : this.#rows.due(first),
@@ -402,8 +425,8 @@ export class Tubes<Waiter> {
   }
 
   /** Makes the due jobs ready. Returns the tubes in which a job or the end of a pause was due. */
-  due (dateMs: number): Array<Tube<Waiter>> {
-    const tubes: Array<Tube<Waiter>> = []
+  due (dateMs: number): Tube[] {
+    const tubes: Tube[] = []
     let left = duePerTurn
     for (let tube = this.#timed.first; tube !== undefined && tube.rank <= dateMs; tube = this.#timed.first) {
       tubes.push(tube)
@@ -420,11 +443,11 @@ export class Tubes<Waiter> {
     return tubes
   }
 
-  #tube (row: number): Tube<Waiter> {
+  #tube (row: number): Tube {
     return this.#byNumber.get(this.#tubeOf[row]!)!
   }
 
-  #count (tube: Tube<Waiter>, status: number, change: number): void {
+  #count (tube: Tube, status: number, change: number): void {
     tube.count(status, change)
     this.#counts[status]! += change
   }
@@ -441,7 +464,7 @@ export class Tubes<Waiter> {
     return this.#jobs.priority(row) < urgentBelow ? StatusInTube.urgent : StatusInTube.ready
   }
 
-  #heapOf (tube: Tube<Waiter>, status: number): IndexHeap | Keys | undefined {
+  #heapOf (tube: Tube, status: number): IndexHeap | Keys | undefined {
     switch (status) {
       case StatusInTube.ready:
       case StatusInTube.urgent:
@@ -461,7 +484,7 @@ export class Tubes<Waiter> {
     }
   }
 
-  #enter (row: number): Tube<Waiter> {
+  #enter (row: number): Tube {
     if (row >= this.#statuses.length) this.resize()
     const tube = this.get(this.#jobs.tube(row))
     this.#tubeOf[row] = tube.id

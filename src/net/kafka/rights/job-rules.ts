@@ -2,8 +2,12 @@
  * The rules for the job APIs, and for the APIs that report on security. Only the leader knows the tube of a job, so it
  * decides about the requests that name an id or a token, and it filters the list of tubes.
  */
+import { type JobRequestKind, jobRequests } from '../../../actors/jobs/messages.ts'
+import { assert } from '../../../base/assert.ts'
 import { Operation, tubeResource } from '../../../domain/acl.ts'
 import { cancellations } from '../../../protocol/jobs.ts'
+import type { JobApi, JobRoute } from '../requests/jobs/job-leader.ts'
+import { jobRoutes } from '../requests/jobs/jobs.ts'
 import { audited, changeOf } from './changes.ts'
 import { cluster, depending, type Need, named, needs, type Resource, topic, unless } from './needs.ts'
 import { chain, type Request, type Response, type Rule, type Rules, whole } from './rule.ts'
@@ -34,7 +38,14 @@ function every<Subject> (tubesOf: (subject: Subject) => readonly NamedTube[], ne
   }
 }
 
-const [read, alter, describe] = [needsTube(Operation.Read), needsTube(Operation.Alter), needsTube(Operation.Describe)]
+function needOf (kind: JobRequestKind): Need<NamedTube> {
+  const { right } = jobRequests[kind]
+  assert(typeof right === 'number', 'the request needs a right on a tube')
+  return needsTube(right)
+}
+
+const [find, list, kick, pause] = [needOf('find-job'), needOf('list-tubes'), needOf('kick-jobs'), needOf('pause-tube')]
+const describe = needsTube(Operation.Describe)
 const describeCluster = needs(Operation.Describe, cluster)
 const byLeader: Need<unknown> = () => undefined
 
@@ -42,13 +53,6 @@ const byLeader: Need<unknown> = () => undefined
 function changeIn ({ kick, pauseMs, isEndless }: Request<'jobTubes'>): string | undefined {
   if (kick > 0) return `kick up to ${kick} jobs`
   return pauseMs < 0 ? undefined : isEndless && pauseMs > 0 ? 'pause without end' : `pause for ${pauseMs} ms`
-}
-
-function limitsAsText ({ tube, retry, isStrict, ...limits }: Request<'jobLimits'>): string {
-  const given = Object.entries(limits).filter(([, value]) => value !== 0)
-  return given.length === 0
-    ? 'remove the limits'
-    : `limit ${given.map(([name, value]) => `${name}=${value}`).join(' ')}`
 }
 
 /** Only the response names the tube. The leader has recorded a denial itself. */
@@ -63,39 +67,44 @@ const auditedCancel: Rule<'jobCancel'> = next => (exchange, request, context) =>
   return next(exchange, request, context)
 }
 
-type JobApi =
-  `job${'Put' | 'Reserve' | 'Finish' | 'Find' | 'Tubes' | 'Wait' | 'Limits' | 'Children' | 'Cancel'}` |
-  'whoAmI' |
-  'securityStatus' |
-  'explainAccess'
+function ruleOf (kind: JobRequestKind, { change }: JobRoute<any>): Rule<any> {
+  if (jobRequests[kind].right === 'by-leader') return next => next
+  const check = whole<any>(needOf(kind) as Need<any>, denial => denial as never)
+  if (change === undefined) return check
+  return chain(check, audited((request: any) => [changeOf(tube, tubeResource(request.tube), change(request))]))
+}
 
-export const jobRules: Rules<JobApi> = {
-  jobPut: whole<'jobPut'>(every(({ jobs }) => jobs, needsTube(Operation.Write)), denial => denial),
+/** The rules of the APIs whose routes have `rightOf`. The compiler demands a rule of its own for each other API. */
+const derivedRules = Object.fromEntries(
+  Object.entries<JobRoute<any>>(jobRoutes).flatMap(([name, route]) =>
+    route.rightOf === undefined ? [] : [[name, ruleOf(route.rightOf, route)]]
+  )
+) as Rules<{ [Name in JobApi]: typeof jobRoutes[Name] extends { rightOf: string } ? Name : never }[JobApi]>
+
+export const jobRules: Rules<JobApi | 'whoAmI' | 'securityStatus' | 'explainAccess'> = {
+  ...derivedRules,
+  jobPut: whole<'jobPut'>(every(({ jobs }) => jobs, needOf('put-jobs')), denial => denial),
   jobReserve: whole<'jobReserve'>(
-    every(({ id, endsWait, tubes }) => id !== 0 || endsWait ? [] : tubes.map(name => ({ tube: name })), read),
+    every(
+      ({ id, endsWait, tubes }) => id !== 0 || endsWait ? [] : tubes.map(name => ({ tube: name })),
+      needOf('claim-jobs')
+    ),
     denial => denial
   ),
-  jobFinish: next => next,
   jobCancel: auditedCancel,
   jobFind: whole<'jobFind'>(
-    depending(({ id, withBody }) => id !== 0 ? byLeader : withBody ? read : describe),
+    depending(({ id, withBody }) => id !== 0 ? byLeader : withBody ? find : describe),
     denial => denial
   ),
   jobTubes: chain<'jobTubes'>(
     whole<'jobTubes'>(
-      depending(request => changeIn(request) !== undefined ? alter : request.tube === '' ? byLeader : describe),
+      depending(request => request.kick > 0 ? kick : request.pauseMs >= 0 ? pause : request.tube ? list : byLeader),
       denial => denial
     ),
     audited<'jobTubes'>(request => {
       const detail = changeIn(request)
       return detail === undefined ? [] : [changeOf(tube, tubeResource(request.tube), detail)]
     })
-  ),
-  jobWait: next => next,
-  jobChildren: next => next,
-  jobLimits: chain<'jobLimits'>(
-    whole<'jobLimits'>(alter, denial => denial),
-    audited<'jobLimits'>(request => [changeOf(tube, tubeResource(request.tube), limitsAsText(request))])
   ),
   whoAmI: next => next,
   securityStatus: whole<'securityStatus'>(describeCluster, denial => denial),

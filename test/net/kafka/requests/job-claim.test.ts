@@ -4,7 +4,7 @@ import type { Message } from '../../../../src/base/effect.ts'
 import { ErrorCode } from '../../../../src/domain/error-code.ts'
 import type { TopicId } from '../../../../src/base/ids.ts'
 import { internalConfig, jobsTopic } from '../../../../src/domain/internal-topics.ts'
-import { jobReserve } from '../../../../src/protocol/apis/job-reserve.ts'
+import { jobReserve } from '../../../../src/protocol/apis/jobs.ts'
 import { until } from '../../../until.ts'
 import { type AnyMessage, NetworkKit, partitionId, partitionImage } from '../../network-kit.ts'
 

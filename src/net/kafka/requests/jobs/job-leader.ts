@@ -1,10 +1,18 @@
 /** How the handlers of the job APIs reach the leader of `__jobs`, which must be on this broker. */
 import { noActor, type TopicsCreated } from '../../../../actors/controller/messages.ts'
-import { isRepeatable, isRetryToken, type JobCaller, type RetryToken } from '../../../../actors/jobs/messages.ts'
+import {
+  isRepeatable,
+  isRetryToken,
+  type JobCaller,
+  type JobRequestKind,
+  type RetryToken
+} from '../../../../actors/jobs/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
 import type { ActorId } from '../../../../base/ids.ts'
 import { isInternal, jobsTopic } from '../../../../domain/internal-topics.ts'
 import { jobControlLevel } from '../../../../base/versions.ts'
+import type { RequestOf } from '../../../../protocol/api.ts'
+import type * as jobApis from '../../../../protocol/apis/jobs.ts'
 import { controlLevelProblem, jobLevelProblem } from '../../../../protocol/jobs.ts'
 import type { Reply } from '../../../../runtime/actor.ts'
 import type { ActorRequest } from '../../../gateway/actor-request.ts'
@@ -13,6 +21,18 @@ import type { Exchange } from '../../session.ts'
 import { askController, controllerDeadlineMs } from '../ask-controller.ts'
 import { askOne } from '../ask-one.ts'
 import { ownToken } from '../own-token.ts'
+
+export type JobApi = keyof typeof jobApis
+type Request<Name extends JobApi> = RequestOf<typeof jobApis[Name]>
+export type JobHandler<N extends JobApi> = (exchange: Exchange, request: Request<N>, context: RequestContext) => boolean
+
+export interface JobRoute<Name extends JobApi> {
+  readonly handle: JobHandler<Name>
+  /** The request to the leader whose right the client needs. Without it, the API needs a rule in job-rules.ts. */
+  readonly rightOf?: JobRequestKind
+  /** Describes an administrative change to the request's tube, for the audit log. */
+  readonly change?: (request: Request<Name>) => string
+}
 
 export const deadlineMs = 30_000
 export const waitMsMax = 60_000

@@ -1,25 +1,18 @@
 /** The job APIs that read outcomes, results and progress. The leader checks the rights, as only it knows the tubes. */
 import type { ChildrenListed, EndWait, JobStatus, JobStatuses } from '../../../../actors/jobs/messages.ts'
 import { ErrorCode } from '../../../../domain/error-code.ts'
-import type { RequestOf } from '../../../../protocol/api.ts'
-import type { jobChildren } from '../../../../protocol/apis/job-children.ts'
-import type { jobWait } from '../../../../protocol/apis/job-wait.ts'
 import { jobOutcomes, jobStates, type jobStatus, requestJobsMax } from '../../../../protocol/jobs.ts'
 import type { WriteOf } from '../../../../protocol/schema.ts'
 import type { Undeliverable } from '../../../../runtime/actor.ts'
-import type { RequestContext } from '../../request-context.ts'
-import type { Exchange } from '../../session.ts'
+import type { JobHandler } from './job-leader.ts'
 import { askLeader, callerOf, copyOf, deadlineMs, leaderFor, reject, rejectsForLevel, waitMsMax } from './job-leader.ts'
 import { undeliverableCode } from '../undeliverable.ts'
 
 const badIds = `a request takes up to ${requestJobsMax} job ids, none of them negative`
 const areIds = (ids: readonly number[]): boolean => ids.length <= requestJobsMax && ids.every(id => id >= 0)
 
-export function handleJobWait (
-  exchange: Exchange,
-  { token, isNew, removedIds, ids, maxWaitMs }: RequestOf<typeof jobWait>,
-  context: RequestContext
-): boolean {
+export const handleJobWait: JobHandler<'jobWait'> = (exchange, request, context) => {
+  const { token, isNew, removedIds, ids, maxWaitMs } = request
   if (token < 0) return reject(exchange, ErrorCode.INVALID_REQUEST, 'the token of a wait is negative')
   if (!areIds(ids) || !areIds(removedIds)) return reject(exchange, ErrorCode.INVALID_REQUEST, badIds)
   if (rejectsForLevel(exchange, context)) return true
@@ -33,8 +26,8 @@ export function handleJobWait (
   const end = (): void => gateway.tell<EndWait>(target, { kind: 'end-wait', token, caller })
   exchange.work = { abandoned: end, stopWaiting: end, release: () => {} }
   const waitMs = Math.min(Math.max(0, maxWaitMs), waitMsMax)
-  const request = { kind: 'wait-jobs', token, isNew, remove: removedIds, add: ids, waitMs, caller } as const
-  gateway.call(target, request, waitMs + deadlineMs, reply => {
+  const wait = { kind: 'wait-jobs', token, isNew, remove: removedIds, add: ids, waitMs, caller } as const
+  gateway.call(target, wait, waitMs + deadlineMs, reply => {
     exchange.work = undefined
     exchange.respond(
       reply.kind === 'undeliverable'
@@ -45,11 +38,7 @@ export function handleJobWait (
   return true
 }
 
-export function handleJobChildren (
-  exchange: Exchange,
-  { parents, after, limit }: RequestOf<typeof jobChildren>,
-  context: RequestContext
-): boolean {
+export const handleJobChildren: JobHandler<'jobChildren'> = (exchange, { parents, after, limit }, context) => {
   if (!areIds(parents) || after < 0) return reject(exchange, ErrorCode.INVALID_REQUEST, badIds)
   return rejectsForLevel(exchange, context) || askLeader<ChildrenListed>(exchange, context, {
     kind: 'list-children',

@@ -21,13 +21,7 @@ import { hasControlOptions, problemOfJobs } from '../../../../domain/job-options
 import { searchBounds } from '../../../../domain/job-search.ts'
 import { cutText } from '../../../../base/text/cut.ts'
 import type { RequestOf, ResponseOf } from '../../../../protocol/api.ts'
-import type { jobCancel } from '../../../../protocol/apis/job-cancel.ts'
-import type { jobFind } from '../../../../protocol/apis/job-find.ts'
-import type { jobFinish } from '../../../../protocol/apis/job-finish.ts'
-import type { jobLimits } from '../../../../protocol/apis/job-limits.ts'
-import type { jobPut } from '../../../../protocol/apis/job-put.ts'
-import type { jobReserve } from '../../../../protocol/apis/job-reserve.ts'
-import type { jobTubes } from '../../../../protocol/apis/job-tubes.ts'
+import type { jobFind, jobFinish, jobLimits, jobPut } from '../../../../protocol/apis/jobs.ts'
 import {
   cancellations,
   childFailurePolicies,
@@ -38,8 +32,6 @@ import {
   tubeHolds
 } from '../../../../protocol/jobs.ts'
 import type { Undeliverable } from '../../../../runtime/actor.ts'
-import type { Exchange } from '../../session.ts'
-import type { RequestContext } from '../../request-context.ts'
 import { askSeveral } from '../ask-several.ts'
 import { JobClaim } from './job-claim.ts'
 import {
@@ -49,6 +41,9 @@ import {
   deadlineMs,
   hasControl,
   isValidRetry,
+  type JobApi,
+  type JobHandler,
+  type JobRoute,
   leaderFor,
   leaderOf,
   reject,
@@ -57,15 +52,12 @@ import {
   retryOf,
   waitMsMax
 } from './job-leader.ts'
+import { handleJobChildren, handleJobWait } from './job-statuses.ts'
 import { undeliverableCode } from '../undeliverable.ts'
 
 const tubesMax = 100_000
 
-export function handleJobPut (
-  exchange: Exchange,
-  { jobs: requested, retry }: RequestOf<typeof jobPut>,
-  context: RequestContext
-): boolean {
+export const handleJobPut: JobHandler<'jobPut'> = (exchange, { jobs: requested, retry }, context) => {
   const isValid = requested.length <= requestJobsMax && isValidRetry(retry) &&
     requested.every(({ tube, priority, delayMs, ttrMs, ownId, onChildFailure }) =>
       isTubeName(tube) && Buffer.byteLength(ownId) <= idempotencyKeyBytesMax && priority >= 0 &&
@@ -107,11 +99,8 @@ const newJob = (job: RequestOf<typeof jobPut>['jobs'][number], keepsTrace: boole
     : undefined
 })
 
-export function handleJobReserve (
-  exchange: Exchange,
-  { tubes, id, limit, token, maxWaitMs, endsWait }: RequestOf<typeof jobReserve>,
-  context: RequestContext
-): boolean {
+export const handleJobReserve: JobHandler<'jobReserve'> = (exchange, request, context) => {
+  const { tubes, id, limit, token, maxWaitMs, endsWait } = request
   if (token <= 0 || (id === 0 && !endsWait && (tubes.length === 0 || !tubes.every(isTubeName)))) {
     return reject(exchange, ErrorCode.INVALID_REQUEST)
   }
@@ -133,11 +122,7 @@ export function handleJobReserve (
   return true
 }
 
-export function handleJobFinish (
-  exchange: Exchange,
-  request: RequestOf<typeof jobFinish>,
-  context: RequestContext
-): boolean {
+export const handleJobFinish: JobHandler<'jobFinish'> = (exchange, request, context) => {
   const { jobs } = request
   const isValid = jobs.length <= requestJobsMax &&
     jobs.every(({ to, delayMs, priority, retry }) =>
@@ -197,11 +182,7 @@ export function handleJobFinish (
   return true
 }
 
-export function handleJobCancel (
-  exchange: Exchange,
-  { id, retry }: RequestOf<typeof jobCancel>,
-  context: RequestContext
-): boolean {
+export const handleJobCancel: JobHandler<'jobCancel'> = (exchange, { id, retry }, context) => {
   if (!isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
   return rejectsControl(exchange, context) || askLeader<JobCancelled>(exchange, context, {
     kind: 'cancel-job',
@@ -211,11 +192,8 @@ export function handleJobCancel (
   }, reply => ({ ...reply, found: cancellations.indexOf(reply.found) }))
 }
 
-export function handleJobFind (
-  exchange: Exchange,
-  { id, tube, state, withBody, limit, allStates, ownId, search }: RequestOf<typeof jobFind>,
-  context: RequestContext
-): boolean {
+export const handleJobFind: JobHandler<'jobFind'> = (exchange, request, context) => {
+  const { id, tube, state, withBody, limit, allStates, ownId, search } = request
   const wanted = jobStates[state]
   if (wanted === undefined || (id === 0 && !isTubeName(tube))) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if ((ownId !== '' || search !== null) && rejectsControl(exchange, context)) return true
@@ -241,11 +219,8 @@ export function handleJobFind (
   }))
 }
 
-export function handleJobTubes (
-  exchange: Exchange,
-  { tube, kick, buriedOnly, pauseMs, limit, isEndless, retry }: RequestOf<typeof jobTubes>,
-  context: RequestContext
-): boolean {
+export const handleJobTubes: JobHandler<'jobTubes'> = (exchange, request, context) => {
+  const { tube, kick, buriedOnly, pauseMs, limit, isEndless, retry } = request
   const lists = kick <= 0 && pauseMs < 0
   if ((tube !== '' || !lists) && !isTubeName(tube)) return reject(exchange, ErrorCode.INVALID_REQUEST)
   if (lists) {
@@ -278,11 +253,7 @@ export function handleJobTubes (
   }))
 }
 
-export function handleJobLimits (
-  exchange: Exchange,
-  { tube, retry, ...limits }: RequestOf<typeof jobLimits>,
-  context: RequestContext
-): boolean {
+export const handleJobLimits: JobHandler<'jobLimits'> = (exchange, { tube, retry, ...limits }, context) => {
   if (!isTubeName(tube) || !isValidRetry(retry)) return reject(exchange, ErrorCode.INVALID_REQUEST)
   return rejectsForLevel(exchange, context) ||
     (limits.perMs > jobBounds.unrecordedPeriodMsMax && rejectsControl(exchange, context)) ||
@@ -292,6 +263,25 @@ export function handleJobLimits (
       { kind: 'set-limits', tube, limits, retry: retryOf(retry, exchange, context) },
       reply => reply
     )
+}
+
+export const jobRoutes = {
+  jobPut: { handle: handleJobPut },
+  jobReserve: { handle: handleJobReserve },
+  jobFinish: { handle: handleJobFinish, rightOf: 'finish-job' },
+  jobCancel: { handle: handleJobCancel },
+  jobFind: { handle: handleJobFind },
+  jobTubes: { handle: handleJobTubes },
+  jobWait: { handle: handleJobWait, rightOf: 'wait-jobs' },
+  jobChildren: { handle: handleJobChildren, rightOf: 'list-children' },
+  jobLimits: { handle: handleJobLimits, rightOf: 'set-limits', change: limitsAsText }
+} satisfies { [Name in JobApi]: JobRoute<Name> }
+
+function limitsAsText ({ tube, retry, isStrict, ...limits }: RequestOf<typeof jobLimits>): string {
+  const given = Object.entries(limits).filter(([, value]) => value !== 0)
+  return given.length === 0
+    ? 'remove the limits'
+    : `limit ${given.map(([name, value]) => `${name}=${value}`).join(' ')}`
 }
 
 /** A long text is cut rather than rejected, because ending a reservation must always work. */

@@ -1,0 +1,362 @@
+/**
+ * The APIs of the job queue, which clients send to the leader of partition 0 of `__jobs`. Every export of this file
+ * becomes an entry of `apis`.
+ */
+import { defineApi } from '../api.ts'
+import { jobStatus, jobsError, reservedJob, retryToken, tubeLimits } from '../jobs.ts'
+import { array, bool, byteString, int16, int32, int64, int8, string, struct } from '../schema.ts'
+
+/**
+ * Puts jobs into tubes atomically. The broker responds when they are committed.
+ *
+ * Version 1 adds keys, kept results and flows, and needs feature level 13.
+ */
+export const jobPut = defineApi({
+  key: 10040,
+  name: 'jobPut',
+  versions: [0, 1],
+  flexibleSince: 0,
+  request: {
+    jobs: array({
+      tube: string(),
+      /** From 0 to 2^32 - 1. The job with the smallest number is reserved first. */
+      priority: int64(),
+      delayMs: int64().or(0),
+      /** The time to run: how long a reservation lasts unless the worker touches the job. */
+      ttrMs: int64(),
+      /**
+       * An idempotency key of up to 255 bytes. While the tube has a job with this key, in any state, no second job is
+       * put.
+       */
+      ownId: string().or(''),
+      body: byteString(),
+      /** The tenant that the job belongs to, in up to 200 bytes. Workers are shared fairly among keys. */
+      key: string().since(1).or(''),
+      /** How long the job is kept with its result after it has ended, at most seven days. */
+      keepMs: int64().since(1).or(0),
+      /** The index of the job's parent, a later job of this request that waits for it; or -1. */
+      parent: int32().since(1).or(-1),
+      /** The policy of the job's flow. 0 or 1: a buried child fails its parent, 2: the parent runs anyway. */
+      onChildFailure: int8().since(1).or(0),
+      /** The producer's trace context, in up to 1 KiB. A broker that cannot keep it ignores it. */
+      trace: string().tagged(0),
+      /** The job replaces the tube's waiting job with this id, of up to 255 bytes. It needs feature level 14. */
+      debounceId: string().since(1).tagged(1),
+      /** How long the job may stay buried before it is cancelled, or 0 for ever. It needs feature level 14. */
+      keepFailedMs: int64().since(1).tagged(2)
+    }),
+    retry: retryToken.tagged(0)
+  },
+  response: {
+    ...jobsError,
+    /** The ids of the jobs, in the order of the request. The descendants of a root in `known` have 0. */
+    ids: array(int64()).or([]),
+    /** The indexes of the jobs whose idempotency keys already existed. The existing jobs are unchanged. */
+    known: array(int32()).or([])
+  }
+})
+
+/**
+ * Reserves jobs for a worker. The broker holds the response until jobs are ready, and later requests on the connection
+ * wait behind it.
+ *
+ * A worker that gets no response retries with the same token, and gets the same jobs.
+ */
+export const jobReserve = defineApi({
+  key: 10041,
+  name: 'jobReserve',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    tubes: array(string()).or([]),
+    /** A specific job to reserve, or 0 for the next jobs of `tubes`. */
+    id: int64().or(0),
+    limit: int32().or(1),
+    /**
+     * A random number from 1 to 2^53 - 1 that the worker chooses anew for each request. `jobFinish` identifies the
+     * reservations by it.
+     */
+    token: int64(),
+    /** The longest wait for a job, at most a minute. */
+    maxWaitMs: int32().or(0),
+    /**
+     * Ends the wait of the previous request with the same token. That request may still return jobs; this one returns
+     * none.
+     */
+    endsWait: bool().or(false)
+  },
+  response: {
+    ...jobsError,
+    jobs: array({ ...reservedJob, body: byteString() }).or([])
+  }
+})
+
+/**
+ * Deletes, releases, kicks, buries or touches jobs. The broker responds when the change is committed.
+ *
+ * Version 1 adds results and progress, and needs feature level 13.
+ */
+export const jobFinish = defineApi({
+  key: 10042,
+  name: 'jobFinish',
+  versions: [0, 1],
+  flexibleSince: 0,
+  request: {
+    jobs: array({
+      id: int64(),
+      /** The token of the reservation, or 0 for a job that is not reserved. */
+      token: int64().or(0),
+      /** The new state. 0: deleted, 1: ready, 2: buried, 3: still reserved, with its full time to run again. */
+      to: int8(),
+      /** The delay before the job becomes ready. */
+      delayMs: int64().or(0),
+      /** The new priority, or -1 to keep the current one. */
+      priority: int64().or(-1),
+      /** The result of a deleted job, up to 64 KiB, or the progress of a touched one, up to 1 KiB. */
+      value: byteString().nullable().since(1),
+      /** Whether a released job's reservation is not counted as an attempt. It is ignored below feature level 8. */
+      postpone: bool().tagged(0),
+      /** Why the worker releases or buries the job. The leader keeps its first 256 bytes. */
+      error: string().or('').tagged(1),
+      /** Whether the worker has a result that it cannot send. */
+      resultDropped: bool().since(1).tagged(2),
+      /** The stack trace of `error`. From feature level 14 on, the leader keeps its first 4 KiB. */
+      stack: string().tagged(3),
+      /** Whether a deletion without a token completes the job, as a worker has done it after its reservation ended. */
+      isLate: bool().tagged(4),
+      retry: retryToken.tagged(5)
+    })
+  },
+  response: {
+    ...jobsError,
+    jobs: array({
+      errorCode: int16().or(0),
+      /** False if nothing was changed, because the job is gone or reserved by another worker. */
+      isDone: bool(),
+      /** True for a retry: an earlier request with the same token has already made this change. */
+      isRepeated: bool().or(false)
+    }).or([])
+  }
+})
+
+/** Peeks at jobs: one by its id or idempotency key, the next of a tube in a given state, or those with a text. */
+export const jobFind = defineApi({
+  key: 10043,
+  name: 'jobFind',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    /** The id of the job, or 0 to select by tube and state. */
+    id: int64().or(0),
+    tube: string().or(''),
+    /** 0: ready, 1: delayed, 2: reserved, 3: buried, 4: blocked, 5: failed, 6: done. */
+    state: int8().or(0),
+    withBody: bool().or(false),
+    /** The maximum number of jobs when selecting by tube and state, at most 1,000. */
+    limit: int32().or(1),
+    /** Whether the client knows the states above 3. If not, it sees blocked and failed as delayed, and no done jobs. */
+    allStates: bool().tagged(0),
+    /** Selects the job of `tube` with this idempotency key. Like `search`, it needs feature level 14. */
+    ownId: string().tagged(1),
+    /** Examines up to 1,000 unfinished jobs of `tube`, and selects those whose body or last error has the text. */
+    search: struct({
+      text: string(),
+      /** Whether `state` is ignored. Otherwise, the delayed jobs include the blocked and failed ones. */
+      inAnyState: bool(),
+      /** The cursor of the previous response, or empty. */
+      cursor: string()
+    }).nullable().tagged(2)
+  },
+  response: {
+    ...jobsError,
+    /**
+     * The jobs in queue order. There can be fewer than requested, because the bodies in a response are limited to 1 MiB
+     * in total. A larger job is returned alone.
+     */
+    jobs: array({
+      ...reservedJob,
+      state: int8(),
+      createdMs: int64(),
+      delayMs: int64(),
+      /** The time until the job is due, or until its reservation or its result expires. */
+      remainingMs: int64(),
+      /** The total number of reservations, including those before the job was last kicked. */
+      reserves: int32(),
+      /** `timeouts`, `releases`, `buries` and `kicks` count from the election of the current leader. */
+      timeouts: int32(),
+      releases: int32(),
+      buries: int32(),
+      kicks: int32(),
+      /** For a done job, this is its result. */
+      body: byteString(),
+      /** Why the last attempt has failed. Like `progress`, it is sent only with the body. */
+      lastError: string().or('').tagged(1),
+      progress: byteString().nullable().tagged(4),
+      keepMs: int64().tagged(5),
+      /** The id of the job's parent, or 0. */
+      parent: int64().tagged(6),
+      children: int32().tagged(7),
+      unfinishedChildren: int32().tagged(8),
+      /** 0: the job is in no flow, 1: a buried child fails its parent, 2: the parent runs anyway. */
+      onChildFailure: int8().tagged(9),
+      /** How a done job has ended. 0: it has not, 1: completed, 2: failed, 3: cancelled. */
+      outcome: int8().tagged(10),
+      resultDropped: bool().tagged(11),
+      /** The stack trace of the last error. It is sent only with the body of a job that is selected by its id. */
+      stack: string().tagged(14),
+      debounceId: string().tagged(15),
+      keepFailedMs: int64().tagged(16)
+    }).or([]),
+    /** Where a search continues, or empty at its end. */
+    cursor: string().tagged(0)
+  }
+})
+
+/** Lists tubes, kicks the buried or delayed jobs of one tube, or pauses a tube. */
+export const jobTubes = defineApi({
+  key: 10044,
+  name: 'jobTubes',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    /** The name of the tube, or empty to list all tubes. */
+    tube: string().or(''),
+    /** The maximum number of buried jobs to make ready. If none is buried, delayed jobs are kicked instead. */
+    kick: int32().or(0),
+    /** The time for which no job of the tube can be reserved. 0 ends a pause, and -1 changes nothing. */
+    pauseMs: int64().or(-1),
+    /** The maximum number of tubes in the response. */
+    limit: int32().or(10_000),
+    /** Whether the pause lasts until it is ended, in which case the tube need not exist. It needs feature level 14. */
+    isEndless: bool().tagged(0),
+    /** It applies to a pause. */
+    retry: retryToken.tagged(1),
+    /** Whether a kick leaves delayed jobs alone even if none is buried. Older brokers ignore it. */
+    buriedOnly: bool().tagged(2)
+  },
+  response: {
+    ...jobsError,
+    kicked: int32().or(0),
+    /** The tubes, which are listed only if the request neither kicks nor pauses. */
+    tubes: array({
+      name: string(),
+      /** The number of ready jobs with a priority below 1024. */
+      urgent: int64(),
+      ready: int64(),
+      delayed: int64(),
+      reserved: int64(),
+      buried: int64(),
+      /** The longest time that a ready job has been waiting. */
+      oldestReadyMs: int64(),
+      /** The number of reserve requests that wait for a job of this tube. */
+      waiting: int32(),
+      /** `using` and `watching` count beanstalkd connections. */
+      using: int32(),
+      watching: int32(),
+      /** `put`, `deleted`, `timeouts` and `pauses` count from the election of the current leader. */
+      put: int64(),
+      deleted: int64(),
+      timeouts: int64(),
+      pauses: int64(),
+      pauseMs: int64(),
+      pauseLeftMs: int64(),
+      /** The jobs that wait for their children, those with a buried descendant, and those kept for their results. */
+      blocked: int64().tagged(0),
+      failed: int64().tagged(1),
+      done: int64().tagged(2),
+      limits: struct(tubeLimits).nullable().tagged(3),
+      /** The limit on the ready jobs. 0: none, 1: a pause, 2: concurrency, 3: the rate, 4: key concurrency. */
+      heldBy: int8().tagged(4),
+      /** The number of keys that have jobs in the tube, and of those that have reached `keyConcurrency`. */
+      keys: int32().tagged(5),
+      keysAtLimit: int32().tagged(6),
+      /** Up to 10 keys, and only if the request names the tube. */
+      busiestKeys: array({ key: string(), ready: int64(), reserved: int64() }).tagged(7)
+    }).or([]),
+    /** The number of tubes that `limit` left out. */
+    omitted: int32().or(0)
+  }
+})
+
+/**
+ * Reads the statuses of jobs, or waits until they have *settled*: they are done, buried, failed or unknown.
+ *
+ * The leader keeps the ids of a wait under its token, so a client sends each id once, however long it waits. The broker
+ * holds the response until a job has settled, which then leaves the wait, or until the next request with the token
+ * arrives. After any error or lost response, the client starts over with a new token.
+ */
+export const jobWait = defineApi({
+  key: 10045,
+  name: 'jobWait',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    /** A random number up to 2^53 - 1 that identifies the wait, or 0 to read the statuses of `ids` without waiting. */
+    token: int64().or(0),
+    /** Whether this is the first request with the token. Otherwise an unknown token is FETCH_SESSION_ID_NOT_FOUND. */
+    isNew: bool().or(false),
+    /** The jobs that leave the wait, before those of `ids` join it. Each list has at most 10,000 ids. */
+    removedIds: array(int64()).or([]),
+    ids: array(int64()).or([]),
+    /** The longest wait for a job to settle, at most a minute. */
+    maxWaitMs: int32().or(0)
+  },
+  response: {
+    ...jobsError,
+    /** The settled jobs of a wait, or all jobs of a read in the order of `ids`. */
+    jobs: array(jobStatus).or([]),
+    /** Whether jobs were left out, because the results in a response are limited to about 1 MiB. */
+    hasMore: bool().or(false)
+  }
+})
+
+/** Replaces all limits of a tube, which need not exist. `jobTubes` reads them. */
+export const jobLimits = defineApi({
+  key: 10046,
+  name: 'jobLimits',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: { tube: string(), ...tubeLimits, retry: retryToken.tagged(1) },
+  response: jobsError
+})
+
+/** Lists the children of jobs in flows, with their outcomes and results: parent by parent, and then by id. */
+export const jobChildren = defineApi({
+  key: 10047,
+  name: 'jobChildren',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: {
+    parents: array(int64()),
+    /** The children of the first parent start after this id. */
+    after: int64().or(0),
+    /** The maximum number of children, at most 10,000. The results in a response are limited to about 1 MiB. */
+    limit: int32().or(10_000)
+  },
+  response: {
+    ...jobsError,
+    jobs: array(jobStatus).or([]),
+    /** How many of `jobs` belong to each parent. With `hasMore`, the list ends at the first parent that has more. */
+    counts: array(int32()).or([]),
+    hasMore: bool().or(false)
+  }
+})
+
+/**
+ * Cancels an unfinished job in any state, together with the jobs of its flow that a deletion would reach. It also ends
+ * their reservations. The broker responds when all of that is committed. It needs feature level 14.
+ */
+export const jobCancel = defineApi({
+  key: 10010,
+  name: 'jobCancel',
+  versions: [0, 0],
+  flexibleSince: 0,
+  request: { id: int64(), retry: retryToken.tagged(0) },
+  response: {
+    ...jobsError,
+    /** 0: the job is unknown or the client may not see it, 1: it is now cancelled, 2: it had already finished. */
+    found: int8().or(0),
+    /** The tube of the job, or empty if the job is unknown. */
+    tube: string().or('')
+  }
+})
