@@ -21,15 +21,16 @@ export interface DelayConditions {
    * release. It needs an `idempotencyKey`.
    */
   readonly hold?: Duration | undefined
-  /** Cancels the message with this `idempotencyKey` when this one is delivered. This message goes to that one's partition. */
+  /** Cancels the message with this idempotency key when this one is delivered, and selects its partition. */
   readonly cancel?: string | undefined
-  /** Releases the held message with this `idempotencyKey` when this one is delivered. The partition is as for `cancel`. */
+  /** Releases the held message with this idempotency key when this one is delivered, and selects its partition. */
   readonly release?: string | undefined
   /** Among the due messages of a partition, the smallest priority is delivered first. The default is 1024. */
   readonly priority?: number | undefined
   /**
-   * A text that selects the partition as a message's key does, in place of `idempotencyKey`, `cancel` and `release`. A message
-   * acts only on its own partition, so all links of a chain need the same text, as do calls that name them by `idempotencyKey`.
+   * A text that selects the partition as a message's key does, in place of `idempotencyKey`, `cancel` and `release`. A
+   * message acts only on its own partition, so all links of a chain need the same text, as do calls that name them by
+   * `idempotencyKey`.
    */
   readonly partitionBy?: string | undefined
 }
