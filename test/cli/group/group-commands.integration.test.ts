@@ -58,7 +58,7 @@ t.test('a group with members, and without', async t => {
     t.match(await run('group', ...command, '--group', 'shipping'), {
       code: 7,
       stdout: '',
-      stderr: new RegExp(`^ringmq: .*stop its consumers first to ${aim} .*group describe --group shipping`)
+      stderr: new RegExp(`^ringmq: .*stop its consumers first to ${aim} .*group describe shipping`)
     }, command.join(' '))
   }
   await member.close()
@@ -171,7 +171,7 @@ t.test('a name stays text whatever is in it', async t => {
 t.test('a command that is suggested can be copied, whatever the name of the group', async t => {
   await run('group', 'reset-offsets', '--group', "it's new", '--topic', 'odd', '--to-latest', '--execute')
   const { stderr } = await run('group', 'delete', '--group', "it's new", '--topic', 'orders')
-  t.ok(stderr.includes("group describe --group 'it'\\''s new' --broker"), stderr)
+  t.ok(stderr.includes("group describe 'it'\\''s new' --broker"), stderr)
 })
 
 t.test('where nothing can be set no group begins', async t => {

@@ -202,7 +202,7 @@ t.test('a job that nobody could read is given back', async t => {
 t.test('wrong words are explained', async t => {
   const cases: ReadonlyArray<[args: string[], stderr: RegExp, code?: number]> = [
     [['put', 'x', 'text', '--file', 'y'], /a body argument cannot be combined with --file or --whole/],
-    [['put', 'x', '--own-id', 'y'], /--own-id is for one job/],
+    [['put', 'x', '--own-id', 'y'], /--idempotency-key is for one job/],
     [
       ['put', 'x', 'text', '--priority', '-1'],
       /--priority: "-1" is not allowed; allowed: a whole number from 0 to 4294967295/
