@@ -37,7 +37,7 @@ t.test('the security guides', needs('openssl', 'kcat'), async t => {
 
 t.test('the console', async t => await followGuide(t, 'docs/guides/console.md'))
 
-t.test('one broker', needs('openssl'), async t => {
+t.test('one broker', needs('openssl', 'jq'), async t => {
   // test/package packs and installs the package.
   const replace = { 'npm ': ': npm ', 'docker ': ': docker ' }
   await followGuide(t, 'docs/operations/install.md', { ...ownBrokers, replace })
