@@ -69,8 +69,8 @@ export interface TaskOptions<T, Result = unknown, Progress = unknown> {
   readonly topic: string
   /**
    * Processes one job. The job is complete when the handler returns. It is retried later if the handler throws, or
-   * buried at once for a {@link PermanentError}. A crash or the timeout of `close` can also repeat a job, so the handler
-   * must be safe to run twice.
+   * buried at once for a {@link PermanentError}. A crash or the timeout of `close` can also repeat a job, so the
+   * handler must be safe to run twice.
    *
    * If the job was put with `keep` or is a child in a flow, the return value is stored as JSON of at most 64 KiB. If
    * that fails, `onError` is called, and the job completes with `isResultDropped`.
