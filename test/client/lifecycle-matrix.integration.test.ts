@@ -1,7 +1,7 @@
 /**
  * Tests every way to consume against every lifecycle event, with real brokers and sockets, following the table in
- * docs/reference/sdk-behaviour.md. In most cells `a` is done, the handler of `b` is running when the event occurs, and `c` is
- * fetched but not started.
+ * docs/reference/sdk-behaviour.md. In most cells `a` is done, the handler of `b` is running when the event occurs, and
+ * `c` is fetched but not started.
  */
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
