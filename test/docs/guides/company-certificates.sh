@@ -24,6 +24,7 @@ issue mq -CA server-ca.pem -CAkey server-ca.key -addext subjectAltName=DNS:local
 issue billing -CA client-ca.pem -CAkey client-ca.key -addext extendedKeyUsage=clientAuth
 
 touch revoked.txt
-openssl ca -config openssl.cnf -name clients -gencrl -crldays 7 -cert client-ca.pem -keyfile client-ca.key -out client-ca.crl
+openssl ca -config openssl.cnf -name clients -gencrl -crldays 7 \
+  -cert client-ca.pem -keyfile client-ca.key -out client-ca.crl
 openssl rand -hex 20 > key.password
 openssl pkcs12 -export -in billing.pem -inkey billing.key -passout file:key.password -out billing.p12
