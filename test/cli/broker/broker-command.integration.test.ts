@@ -125,7 +125,7 @@ t.test('help, version, and mistakes in usage', async t => {
   t.match((await ringmq(['--version'])).stdout.toString(), /^\d+\.\d+\.\d+\n$/)
   const help = await ringmq([])
   t.equal(help.code, 0)
-  t.match(help.stdout.toString(), /create-topic[\s\S]*Examples:/)
+  t.match(help.stdout.toString(), /Topics and messages:[\s\S]*Examples:/)
   t.match((await ringmq(['broker', '--help'])).stdout.toString(), /--log-flush <value>/)
   t.match((await ringmq(['consume', '--help'])).stdout.toString(), /--follow[\s\S]*Examples:/)
   t.match(await ringmq(['consum']), { code: 2, stderr: /Did you mean consume/ })

@@ -134,7 +134,7 @@ export function FindJob ({ tube, hrefOf }: { tube: string, hrefOf: (id: number) 
     call={({ ownId }) => api('GET /tubes/:tube/own-ids/:ownId', { tube, ownId: ownId! })}
     done={({ id }) => `Found job ${id}.`}
     next={(_values, { id }) => hrefOf(id)}>
-    <Input name='ownId' label='Idempotency key' required hint='The uniqueId or --own-id that the job was put with.' />
+    <Input name='ownId' label='Idempotency key' required hint='The idempotency key that the job was put with.' />
   </Action>
 }
 
