@@ -24,8 +24,8 @@ export class Follower {
   #acknowledged = none
   /** The leader's high watermark. */
   #committed = 0 as Offset
-  /** Whether the current leader has sent its high watermark. */
-  #heard = false
+  /** The first high watermark that the current leader sent, or the one that came with a reset of the log. */
+  #establishedAt = Infinity
   #established = false
   /**
    * The first high watermark that the current leader sent while this follower had amnesia. It becomes `#recoveredAt` if
@@ -42,10 +42,10 @@ export class Follower {
   /**
    * Whether the high watermark covers everything that earlier terms committed. That holds once an entry of the current
    * term is committed, because no entry of an earlier term can follow it. It also holds if the log is empty and nothing
-   * is committed.
+   * is committed. A follower that returns or was reset must also catch up once, or it would serve deleted messages.
    */
   get established (): boolean {
-    if (this.#established || !this.#heard) return this.#established
+    if (this.#established || this.#raft.highWatermark < this.#establishedAt) return this.#established
     const { highWatermark, log, term } = this.#raft
     this.#established = highWatermark === 0
       ? this.#committed === 0 && log.endOffset === 0
@@ -61,7 +61,8 @@ export class Follower {
       this.#recoveredAt =
         none
     this.#committed = 0 as Offset
-    this.#heard = this.#established = false
+    this.#establishedAt = Infinity
+    this.#established = false
   }
 
   append (message: AppendEntries): void {
@@ -131,6 +132,8 @@ export class Follower {
       // The leader's log starts with committed entries. This log lacks them, and any conflicting entries were never
       // committed.
       port.reset(offset, previousTerm, message.state)
+      this.#establishedAt = message.highWatermark
+      this.#established = false
     }
   }
 
@@ -182,7 +185,7 @@ export class Follower {
   #verify (end: Offset, leadersHighWatermark: Offset): void {
     if (end > this.#verified) this.#verified = end
     if (leadersHighWatermark > this.#committed) this.#committed = leadersHighWatermark
-    this.#heard = true
+    if (this.#establishedAt === Infinity) this.#establishedAt = leadersHighWatermark
     this.#advance()
   }
 

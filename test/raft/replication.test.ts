@@ -351,6 +351,20 @@ t.test("7: a follower that is behind the log's start begins anew there, and goes
   t.equal(group.at(3).log.termAt(4 as Offset), 1, 'it knows the term of what is before')
 })
 
+t.test('7: a follower that was reset is established only when it has caught up', async t => {
+  const group = new Group([1, 2, 3], clockless)
+  const leader = group.elect(1)
+  leader.propose('a', 5)
+  leader.propose('deletion')
+  group.settle(without(3))
+  leader.retainFrom(5 as Offset)
+  const { raft } = group.at(3)
+  group.run(6, message => !carries(message))
+  t.same([raft.highWatermark, raft.established], [5, false])
+  group.run(20)
+  t.same([raft.highWatermark, raft.established], [6, true])
+})
+
 t.test('7: who lacks too much begins where the owner has a snapshot; one that is newer meanwhile does not send it there again', async t => {
   const group = new Group([1, 2, 3], clockless)
   const leader = group.elect(1)

@@ -73,6 +73,8 @@ function write (value: object, parts: string[], seen: Set<unknown>): void {
   if (value.constructor.name === 'Inflights') return writeInflights(value as unknown as Fields, parts)
   for (const [key, field] of Object.entries(value)) {
     if (constant.has(key) || typeof field === 'function' || key === '_raft' || key === 'version') continue
+    // No step of Raft depends on this offset, so its values would only multiply the states.
+    if (key === '_establishedAt') continue
     if (typeof field !== 'object' || field === null) parts.push(`${field}`)
     else if (seen.has(field)) parts.push('^')
     else if (Array.isArray(field)) {
