@@ -524,12 +524,12 @@ t.test('a request gets its response if the target begins to move while the reque
   t.same(client.kinds(), ['pong'])
 })
 
-t.test('all that clients may have in flight is held for a moving actor, and arrives in order', async t => {
+t.test('all that clients may have in flight is held during a slow move, and arrives in order', async t => {
   const { system, scheduler, start } = setup()
   system.placement.set(id(1), 0 as ThreadIndex, ActorState.moving)
   const batches = Array.from({ length: 64 }, (_, n) => ({ kind: `${n}`, bytes: new Uint8Array(bytesInFlightMax / 64) }))
   for (const batch of batches) system.tell(id(1), batch)
-  await scheduler.advance(100)
+  await scheduler.advance(20_000)
   const moved = await start(1, new Probe())
   t.same(moved.kinds(), batches.map(({ kind }) => kind))
 })

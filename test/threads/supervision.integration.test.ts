@@ -280,6 +280,18 @@ t.test('an actor moves while another thread is being replaced, and no thread die
   t.equal(events.filter(event => event.kind === 'thread-exited').length, 1)
 })
 
+t.test('a stop during a move is clean, and leaves nothing open on the other thread', async t => {
+  const { supervisor, board } = await start(t)
+  const [opened, closed] = [0, 1]
+  for (const [index, closeMs] of [100, 400].entries()) {
+    const spec: SlowSpec = { type: 'slow', closeMs, opened, closed }
+    await supervisor.place(`slow${index}`, spec, thread(index))
+  }
+  const [, isClean] = await Promise.all([supervisor.move('slow0', thread(1)), supervisor.close()])
+  t.ok(isClean)
+  t.equal(board[closed], board[opened])
+})
+
 t.test('threads take turns to load the program', async t => {
   const { supervisor } = await start(t, { loadingMax: 1, program: new URL('slow-to-load.ts', import.meta.url) })
   const [first, second] = (await supervisor.stats()).map(({ program }) => program as { began: bigint, ended: bigint })

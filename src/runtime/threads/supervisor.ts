@@ -125,6 +125,8 @@ export class Supervisor implements SupervisorControl {
   #watch: ThreadWatch | undefined
   #started = false
   #closing = false
+  /** Whether the threads have been told to close their actors. One that started later would never be closed. */
+  #closesActors = false
 
   private constructor (options: SupervisorOptions) {
     this.#options = { ...supervisorDefaults, ...options }
@@ -195,11 +197,13 @@ export class Supervisor implements SupervisorControl {
 
   async move (name: string, to: ThreadIndex): Promise<void> {
     const id = this.#names.find(name)
-    if (id === undefined) return
+    if (id === undefined || this.#closing) return
     await this.#serialize(id, async () => {
       const placed = this.#placed.get(id)
       if (placed === undefined || placed.ending || placed.thread === to || !this.#slots[to]!.running) return
-      await this.#moveActor(placed, to)
+      await this.#moveActor(placed, to).catch((error: unknown) => {
+        if (!this.#closesActors) throw error
+      })
     })
   }
 
@@ -260,6 +264,7 @@ export class Supervisor implements SupervisorControl {
   /** Closes all actors. That may take long, as each has files to sync, so it times out only when progress stops. */
   async #closeActors (): Promise<boolean> {
     const { closeMs, startMs } = this.#options
+    this.#closesActors = true
     // The actors of a thread that is being replaced are not closed.
     const ended = Promise.all(
       this.#slots.map(async ({ index, running }) =>
@@ -521,7 +526,7 @@ export class Supervisor implements SupervisorControl {
     }
     placed.thread = to
     this.placement.set(id, to, ActorState.moving)
-    await this.#startActor(placed)
+    if (!this.#closesActors) await this.#startActor(placed)
   }
 
   #leastLoaded ({ family }: ActorSpec): ThreadIndex {
