@@ -57,6 +57,15 @@ t.test('with portable I/O, they stay', async t => {
   t.strictSame(await values(broker, 'connection_moves_total'), [0])
 })
 
+t.test('threads that start before the controller count no mailbox refusals', async t => {
+  const broker = await openBroker(t, { dataDir: await temporaryFolder(t), threads: 2 })
+  await until(
+    async () => (await values(broker, 'thread_ring_messages_total')).every(count => count > 0),
+    'a sample of each thread'
+  )
+  t.strictSame(await values(broker, 'mailbox_refusals_total'), [0])
+})
+
 t.test('one thread may serve all of max_connections', async t => {
   const options = { dataDir: await temporaryFolder(t), threads: 2, threadAddresses: true, maxConnections: 4 }
   const broker = await openBroker(t, options)

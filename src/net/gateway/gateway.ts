@@ -27,6 +27,7 @@ import {
   undeliverable
 } from '../../runtime/actor.ts'
 import type { ActorSystem } from '../../runtime/actors/actor-system.ts'
+import { ActorState } from '../../runtime/actors/placement.ts'
 import type { Credits, CreditWanted } from '../../runtime/credit.ts'
 import { type Audit, noAudit } from '../../security/audit.ts'
 import type { Connection } from '../connection.ts'
@@ -70,7 +71,7 @@ export interface GatewayOptions {
    * The actor system. Socket callbacks run outside any actor, so they send through it instead of an outbox, and a
    * message may be delivered before the call returns.
    */
-  readonly runtime: Pick<ActorSystem, 'now' | 'tell' | 'ask' | 'forget'>
+  readonly runtime: Pick<ActorSystem, 'now' | 'tell' | 'ask' | 'forget' | 'stateOf'>
   readonly credits: Credits
   /** Collects the writes of all sessions at the end of a turn. */
   readonly writes?: WriteBatch | undefined
@@ -275,6 +276,11 @@ export class Gateway implements Actor {
   }
 
   #subscribe (): void {
+    // The controller starts later than this actor, and each request until then would count as a mailbox refusal.
+    if (this.#runtime.stateOf(this.controller) !== ActorState.running) {
+      this.#out.timer(resubscribeMs, resubscribe)
+      return
+    }
     this.call(this.controller, { kind: 'subscribe-metadata' }, subscribeDeadlineMs, reply => {
       if (reply.kind === 'metadata-image') this.#replaceMetadata(reply as MetadataImage)
       else this.#out.timer(resubscribeMs, resubscribe)
