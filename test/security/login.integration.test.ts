@@ -273,6 +273,30 @@ for (const [maxConnections, count, kept] of [[10_000, 1100, 1023], [20, 50, 19]]
   )
 }
 
+t.test('strangers on two threads cannot all log in beyond max_connections', async t => {
+  const { listeners } = await open(t, {
+    ...issuer.brokerOptions(),
+    dataDir: await temporaryFolder(t),
+    threads: 2,
+    threadAddresses: true,
+    maxConnections: 2,
+    listeners: [{ name: 'default', auth: 'oauthbearer' }]
+  })
+  const clients: RawClient[] = []
+  for (const thread of [0, 0, 1, 1]) {
+    const client = await RawClient.connectTls(`127.0.0.1:${listeners[0]!.threadPorts![thread]}`, { ca: folder.ca })
+    t.teardown(() => client.close())
+    await client.call(apis.saslHandshake, 1, { mechanism: 'OAUTHBEARER' })
+    clients.push(client)
+  }
+  const authBytes = Buffer.from(`n,,\x01auth=Bearer ${await issuer.token('app')}\x01\x01`)
+  const served: boolean[] = []
+  for (const client of clients) {
+    served.push(await client.call(apis.saslAuthenticate, 1, { authBytes }).then(() => true, () => false))
+  }
+  t.same(served, [true, true, false, false])
+})
+
 t.test('only connections that do not log in are closed at the deadline', async t => {
   await Promise.all([silent.closed, chatty.closed])
   t.equal(await whoIs(member), 'User:alice PLAIN')

@@ -125,13 +125,22 @@ export class ClientConnections {
   /** Returns why there is no place for a new connection. Threads that accept at once may each take the last one. */
   #findPlace (handle: unknown): string | undefined {
     const { elsewhere } = this.#options
-    const others = elsewhere(metrics.connections) - elsewhere(metrics.surplusConnections)
-    const count = this.count - this.#surplus.count + others
+    const count = this.#placesTaken
     if (rejectionOf(handle, count, this.#options) === undefined) return undefined
     // Closing a stranger frees a place, but this connection's descriptor may still be a reserved one.
     if (this.#parts.logins?.makeRoom() === true) return rejectionOf(handle, 0, this.#options)
     // This thread cannot close the strangers of others, and they must not keep its clients out.
     return rejectionOf(handle, count - elsewhere(metrics.pendingLogins), this.#options)
+  }
+
+  get #placesTaken (): number {
+    const { elsewhere } = this.#options
+    return this.count - this.#surplus.count + elsewhere(metrics.connections) - elsewhere(metrics.surplusConnections)
+  }
+
+  readonly #isFull = (): boolean => {
+    const strangers = this.#parts.metrics.at(metrics.pendingLogins) + this.#options.elsewhere(metrics.pendingLogins)
+    return this.#placesTaken - strangers >= this.#options.connectionsMax
   }
 
   isSurplus (session: Session): boolean {
@@ -174,8 +183,9 @@ export class ClientConnections {
       if (moved !== undefined) restoreSession(session, moved, gateway)
       return session
     }
-    const session = (host === this.#surplus ? logins?.openSurplus(create) : logins?.open(create, moved?.login)) ??
-      create(this.#pool)
+    const session =
+      (host === this.#surplus ? logins?.openSurplus(create) : logins?.open(create, this.#isFull, moved?.login)) ??
+        create(this.#pool)
     this.#sessions.add(session)
     if (moved === undefined) this.#parts.metrics.add(metrics.connectionsOpened)
     this.#parts.metrics.set(metrics.connections, this.#sessions.size)

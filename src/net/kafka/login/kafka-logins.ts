@@ -22,10 +22,10 @@ export class KafkaLogins {
    * @param create  creates the session, whose connection must take its buffers from the given memory
    * @param saved   the login of a session that comes from another thread
    */
-  open (create: (memory: FrameMemory) => Session, saved?: SavedLogin): Session {
+  open (create: (memory: FrameMemory) => Session, isFull: () => boolean, saved?: SavedLogin): Session {
     const memory = new ConnectionMemory(this.#parts.memory.strangers)
     const session = create(memory)
-    session.login = new SaslLogin(session, memory, this.#parts, saved)
+    session.login = new SaslLogin(session, memory, { ...this.#parts, isFull }, saved)
     return session
   }
 

@@ -49,6 +49,8 @@ export interface SaslParts {
   readonly strangers: Pick<Strangers, 'add'>
   /** Whether the connection is above the limit of the thread, or above a quota of its address. */
   readonly isSurplus?: boolean
+  /** Whether others have taken all places of the broker while this connection was logging in. */
+  readonly isFull?: () => boolean
   readonly memory: RequestMemory
   readonly clock: Clock
   readonly metrics: MetricRow
@@ -190,7 +192,7 @@ export class SaslLogin implements SessionLogin {
       respond(ErrorCode.ILLEGAL_SASL_STATE)
       return this.#close('the client began a second login that does not renew its first')
     }
-    if (this.#parts.isSurplus === true && !retriesCutLogin(this.#session)) {
+    if (this.#isSurplus && !retriesCutLogin(this.#session)) {
       this.#parts.gateway.audit.login(caller, { mechanism, failure: surplusReason })
       this.#session.connection.destroy(surplusReason)
       return false
@@ -262,10 +264,15 @@ export class SaslLogin implements SessionLogin {
     const lifetimeMs = Math.min(reauthMs, expiresAtMs - clock.wallMs())
     this.#expiresAt = lifetimeMs === Infinity ? Infinity : clock.monotonicMs() + Math.min(lifetimeMs, lifetimeMsMax)
     if (this.#isLoggedIn) return
+    const isSurplus = this.#isSurplus
     this.#leaveStrangers?.()
     this.#leaveStrangers = undefined
     this.#lendAs(caller)
-    this.#admit(caller)
+    this.#admit(caller, isSurplus)
+  }
+
+  get #isSurplus (): boolean {
+    return this.#parts.isSurplus ?? (this.#leaveStrangers !== undefined && this.#parts.isFull!())
   }
 
   /** Anonymous clients under `migrate` may be all clients, so they have the whole memory as before. */
@@ -276,7 +283,7 @@ export class SaslLogin implements SessionLogin {
   }
 
   /** Returns false if a quota has closed the connection. */
-  #admit (caller: Caller): boolean {
+  #admit (caller: Caller, isSurplus = this.#isSurplus): boolean {
     const { connection, listener, throttle } = this.#session
     const { logins, gateway: { audit } } = this.#parts
     this.#session.caller = caller
@@ -287,7 +294,7 @@ export class SaslLogin implements SessionLogin {
       this.#cleanups.defer(audit.insecure({ kind: 'plaintext-client', ...where }))
     }
     if (caller.mechanism === 'none') this.#cleanups.defer(audit.insecure({ kind: 'anonymous-client', ...where }))
-    const failure = this.#parts.isSurplus === true && caller.principal !== adminPrincipal
+    const failure = isSurplus && caller.principal !== adminPrincipal
       ? surplusReason
       : throttle?.logIn(caller.principal)
     if (failure === undefined) connection.limitFrames()
