@@ -77,6 +77,8 @@ export interface ReactorInit {
   readonly cleanerSlots: SharedArrayBuffer
   /** Limits how many threads check a password or token at a time. */
   readonly loginSlots: SharedArrayBuffer
+  /** See security/connection-counts.ts. Empty if security is off. */
+  readonly connectionCounts: SharedArrayBuffer
   /** The state of the replication throttle; see runtime/threads/shared-buckets.ts. */
   readonly replicationBuckets: SharedArrayBuffer
   /** The same for `replication_throttle`; see log/reading/read-throttle.ts. */

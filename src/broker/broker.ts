@@ -51,6 +51,7 @@ import { logRuntimeEvents } from './log-lines/runtime-events.ts'
 import type { MainRequest } from './main-request.ts'
 import type { SharedScans } from './main/shared-scans.ts'
 import type { OnRuntimeEvent } from '../runtime/runtime-event.ts'
+import { createConnectionCounts } from '../security/connection-counts.ts'
 import { createSharedSlots } from '../runtime/threads/shared-slots.ts'
 import { Supervisor } from '../runtime/threads/supervisor.ts'
 import { createBuckets } from '../runtime/threads/shared-buckets.ts'
@@ -141,7 +142,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
     ...portOption === undefined ? {} : { bindPort: portOption }
   })
   const sizing = sizeBroker(wanted, name => hooks.sources?.has(name) ?? settings[name] !== undefined, thisMachine())
-  const { config, threads, resourceLimits } = sizing
+  const { config, threads, resourceLimits, memoryBytes } = sizing
   const clock = openClock(clockOption, config)
   const logging = { ...loggerOptions(config), sharedLevel: createSharedLevel(config.loggingLevel) }
   const log = openLog(logging, { node: config.nodeId })
@@ -195,7 +196,7 @@ export async function startBroker (options: BrokerOptions = {}, hooks: BrokerHoo
   )
   const consoleSocket = listenersOf(config).some(({ http }) => http !== 'monitoring') ? newLocalSocket() : undefined
   const consoleProcess = consoleSocket &&
-    new ConsoleProcess({ socket: consoleSocket, entry: moduleUrl('../console/main'), logger: log.logger })
+    new ConsoleProcess({ socket: consoleSocket, entry: moduleUrl('../console/main'), logger: log.logger, memoryBytes })
   const init = place.then(async found => ({
     ...reactorInit(sizing, words, logging, found),
     consoleSocket,
@@ -410,6 +411,7 @@ function reactorInit (
     loadBoard: createLoadBoard(threads),
     cleanerSlots: createSharedSlots(cleanerRoundsMax),
     loginSlots: createSharedSlots(Math.max(1, Math.floor(poolSize() / 4))),
+    connectionCounts: createConnectionCounts(config.securityMode === 'off' ? 0 : threads),
     replicationBuckets: createBuckets(),
     readBuckets: createBuckets(),
     memoryBytes,

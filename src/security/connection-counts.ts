@@ -1,47 +1,58 @@
-/** Counts the open connections of each user and address over all threads, for the quota `ringmq.connections`. */
+/**
+ * Counts the open connections of each user and address over all threads, for the quota `ringmq.connections`.
+ *
+ * Each thread publishes its counts in a shared hash table that only it writes. It counts a connection before it reads
+ * the total, so of two threads that want the last place, at least one sees the other.
+ */
+import { hash } from 'node:crypto'
 
-export type Counts = ReadonlyArray<readonly [key: string, count: number]>
+/** A key whose bucket is full counts only on its own thread. With 20,000 keys, that happens to fewer than one. */
+const bucketSlots = 16
+const threadSlots = 4096 * bucketSlots
+/** A slot has 8 bytes of the key's hash, and a count, which is 0 if the slot is free. */
+const slotBytes = 12
 
-/** The counts of a thread that has stopped reporting are dropped after this time, because the thread has restarted. */
-const staleMs = 15_000
+export const createConnectionCounts = (threads: number): SharedArrayBuffer =>
+  new SharedArrayBuffer(threads * threadSlots * slotBytes)
 
 export class ConnectionCounts {
   readonly #own = new Map<string, number>()
-  readonly #others = new Map<number, { readonly counts: Map<string, number>, reportedAtMs: number }>()
+  readonly #ids: BigInt64Array
+  readonly #counts: Int32Array
+  readonly #ownTable: number
 
-  /** The counts of this thread. */
-  get own (): Counts {
-    return [...this.#own]
+  /** Forgets the connections that this thread had before it was restarted. */
+  constructor (shared: SharedArrayBuffer, thread: number) {
+    this.#ids = new BigInt64Array(shared, 0, shared.byteLength / slotBytes)
+    this.#counts = new Int32Array(shared, this.#ids.byteLength)
+    this.#ownTable = thread * threadSlots
+    this.#counts.fill(0, this.#ownTable, this.#ownTable + threadSlots)
   }
 
-  /** Counts a connection of this thread in or out, and returns this thread's new count. */
+  /** Counts a connection of this thread in or out, and returns the total of all threads. */
   change (key: string, change: 1 | -1): number {
-    const count = (this.#own.get(key) ?? 0) + change
-    put(this.#own, key, count)
-    return count
-  }
-
-  total (key: string): number {
-    let total = this.#own.get(key) ?? 0
-    for (const { counts } of this.#others.values()) total += counts.get(key) ?? 0
-    return total
-  }
-
-  /** @param isComplete  whether the counts replace all earlier ones of that thread */
-  learn (thread: number, counts: Counts, isComplete: boolean, nowMs: number): void {
-    const known = (isComplete ? undefined : this.#others.get(thread)) ?? { counts: new Map(), reportedAtMs: nowMs }
-    for (const [key, count] of counts) put(known.counts, key, count)
-    this.#others.set(thread, known)
-  }
-
-  sweep (nowMs: number): void {
-    for (const [thread, { reportedAtMs }] of this.#others) {
-      if (nowMs - reportedAtMs > staleMs) this.#others.delete(thread)
+    let total = (this.#own.get(key) ?? 0) + change
+    if (total === 0) this.#own.delete(key)
+    else this.#own.set(key, total)
+    const digest = hash('sha256', key, 'buffer')
+    const id = digest.readBigInt64LE()
+    const bucket = digest.readUInt32LE(8) * bucketSlots % threadSlots
+    const hasKey = (slot: number): boolean => Atomics.load(this.#ids, slot) === id
+    const ownBucket = this.#ownTable + bucket
+    const ownSlot = findSlot(ownBucket, hasKey) ?? findSlot(ownBucket, slot => this.#counts[slot] === 0)
+    if (ownSlot !== undefined) {
+      Atomics.store(this.#ids, ownSlot, id)
+      Atomics.store(this.#counts, ownSlot, total)
     }
+    for (let other = bucket; other < this.#counts.length; other += threadSlots) {
+      const slot = other === ownBucket ? undefined : findSlot(other, hasKey)
+      if (slot !== undefined) total += Atomics.load(this.#counts, slot)
+    }
+    return total
   }
 }
 
-function put (counts: Map<string, number>, key: string, count: number): void {
-  if (count === 0) counts.delete(key)
-  else counts.set(key, count)
+function findSlot (bucket: number, matches: (slot: number) => boolean): number | undefined {
+  for (let slot = bucket; slot < bucket + bucketSlots; slot++) if (matches(slot)) return slot
+  return undefined
 }

@@ -255,11 +255,17 @@ async function openProcess (t: Test, entry: string, limits: Partial<typeof conso
   const warnings: string[] = []
   const logger = { info: () => {}, warn: (_: unknown, line: string) => warnings.push(line) } as never
   const options = { socket, entry: new URL(entry, import.meta.url), logger, limits: { ...consoleLimits, ...limits } }
-  const child = new ConsoleProcess(options)
+  const child = new ConsoleProcess({ ...options, memoryBytes: 512 << 20 })
   await child.listen()
   t.teardown(async () => await child.close())
   return { child, socket, warnings }
 }
+
+t.test("the process's heap fits the memory limit", async t => {
+  const { address } = await openGate(t, (await openProcess(t, './echo-main.ts')).socket)
+  const heapMib = Number((await send(address, '/api/heap')).json) / 2 ** 20
+  t.ok(heapMib >= 128 && heapMib <= 160, `${heapMib} MiB with the young generation`)
+})
 
 t.test('when the process dies, open requests fail and the next one starts another', async t => {
   const { child, socket, warnings } = await openProcess(t, './echo-main.ts')

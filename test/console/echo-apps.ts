@@ -1,5 +1,6 @@
 /** Routes that show what the door has passed on, in place of the real ones. */
 import { createHash } from 'node:crypto'
+import { getHeapStatistics } from 'node:v8'
 import { Hono } from 'hono'
 import type { DoorEnv } from '../../src/console/door.ts'
 
@@ -25,6 +26,7 @@ api.all('/api/echo', async c => {
   })
 })
 api.get('/api/pid', c => c.json(process.pid))
+api.get('/api/heap', c => c.json(getHeapStatistics().heap_size_limit))
 api.get('/api/hang', async () => await new Promise<never>(() => {}))
 api.get('/api/silent', () => new Response(new ReadableStream(), { headers: { 'content-type': 'text/event-stream' } }))
 api.get('/api/flood', () =>

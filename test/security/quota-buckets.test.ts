@@ -1,6 +1,6 @@
 /** Which quota applies to a client, and how the threads' buckets and connection counts add up. */
 import t from 'tap'
-import { ConnectionCounts } from '../../src/security/connection-counts.ts'
+import { ConnectionCounts, createConnectionCounts } from '../../src/security/connection-counts.ts'
 import { entityKey, type Quota, type QuotaEntity } from '../../src/security/quota.ts'
 import { bucketsMax, QuotaBuckets } from '../../src/security/quota-buckets.ts'
 import { clientLimits, type Limit } from '../../src/security/quota-limits.ts'
@@ -70,15 +70,20 @@ t.test('too many client ids share a bucket of their user, and idle buckets are d
   t.equal(buckets.count, 1, 'only the one that is not full stays')
 })
 
-t.test('the connections of a thread that has restarted are forgotten', async t => {
-  const counts = new ConnectionCounts()
-  counts.change('u', 1)
-  counts.learn(1, [['u', 2], ['v', 1]], true, 0)
-  counts.learn(1, [['u', 3]], false, 0)
-  t.same([counts.total('u'), counts.total('v')], [4, 1])
-  counts.learn(1, [['u', 1]], true, 5000)
-  counts.sweep(16_000)
-  t.same([counts.total('u'), counts.total('v')], [2, 0])
-  counts.sweep(60_000)
-  t.equal(counts.total('u'), 1)
+t.test('a thread sees the connections of another at once, until that restarts', async t => {
+  const shared = createConnectionCounts(2)
+  const [first, second] = [new ConnectionCounts(shared, 0), new ConnectionCounts(shared, 1)]
+  t.same([first.change('u', 1), second.change('u', 1), second.change('v', 1), first.change('u', 1)], [1, 2, 1, 3])
+  t.equal(first.change('u', -1), 2)
+  t.equal(new ConnectionCounts(shared, 1).change('u', 1), 2)
+  t.equal(first.change('v', 1), 1)
+})
+
+t.test('users that share a bucket keep their own counts', async t => {
+  const shared = createConnectionCounts(2)
+  const users = Array.from({ length: 3000 }, (_, n) => `User:${n}`)
+  for (const thread of [0, 1]) {
+    const counts = new ConnectionCounts(shared, thread)
+    t.same(users.filter(user => counts.change(user, 1) !== thread + 1), [])
+  }
 })

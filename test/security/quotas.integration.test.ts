@@ -272,12 +272,17 @@ t.test('ringmq.connections counts over both threads, also the connections from b
   await limit(t, { user: 'root' }, { 'ringmq.connections': 3 })
   const third = await clientOf(t, 'root', 0)
   t.equal(await isServed(third), true)
-  // This request crosses from thread 1 to the controller and back, behind the count that thread 0 has reported.
-  await roots[1]!.call(apis.describeClientQuotas, 1, { components: [], strict: true })
   t.equal(await isServed(await clientOf(t, 'root', 1)), false)
   t.equal(await isServed(await clientOf(t, 'app', 1)), true)
   third.close()
   await until(async () => await isServed(await clientOf(t, 'root', 1)), 'a closed connection frees its place')
+})
+
+t.test('a burst of connections on both threads stays within ringmq.connections', async t => {
+  await limit(t, { user: 'app' }, { 'ringmq.connections': 10 })
+  const burst = Array.from({ length: 60 }, async (_, n) => await clientOf(t, 'app', n % 2).then(isServed, () => false))
+  const served = (await Promise.all(burst)).filter(Boolean).length
+  t.ok(served > 0 && served <= 10, `${served} connections`)
 })
 
 t.test('connection_creation_rate rejects the connections of an address beyond its burst', async t => {

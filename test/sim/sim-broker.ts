@@ -7,6 +7,7 @@ import { brokerConfig, type BrokerConfig } from '../../src/config/config.ts'
 import { listenersOf } from '../../src/config/listeners.ts'
 import { createMetrics } from '../../src/base/metrics/metrics.ts'
 import { createLoadBoard } from '../../src/runtime/threads/load-board.ts'
+import { createConnectionCounts } from '../../src/security/connection-counts.ts'
 import { createSharedSlots } from '../../src/runtime/threads/shared-slots.ts'
 import { createBuckets } from '../../src/runtime/threads/shared-buckets.ts'
 import { createTopicMetrics } from '../../src/base/metrics/topic-metrics.ts'
@@ -287,6 +288,7 @@ export class SimBroker {
       topicMetrics: createTopicMetrics(1, 0),
       loadBoard: createLoadBoard(1),
       cleanerSlots: createSharedSlots(1),
+      connectionCounts: createConnectionCounts(config.securityMode === 'off' ? 0 : 1),
       loginSlots: createSharedSlots(1),
       replicationBuckets: createBuckets(),
       readBuckets: createBuckets(),

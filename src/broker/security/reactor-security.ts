@@ -14,6 +14,7 @@ import { guard } from '../../net/kafka/rights/rules.ts'
 import type { Guard } from '../../net/kafka/routes.ts'
 import type { ThreadContext } from '../../runtime/program.ts'
 import type { Audit } from '../../security/audit.ts'
+import { ConnectionCounts } from '../../security/connection-counts.ts'
 import { respelled } from '../../security/subject-spelling.ts'
 import { networkId, type ReactorInit } from '../actor-specs.ts'
 import { openAudit } from './open-audit.ts'
@@ -41,6 +42,7 @@ export function openSecurity (context: ThreadContext<ReactorInit>, ports: Reacto
   const policy = { isEnforced: securityMode === 'on', superUsers }
   const { audit, close } = openAudit(context, ports)
   const openLogins = loginOpener(context, ports)
+  const { clock } = ports
   const edges = Array.from({ length: context.threads }, (_, thread) => networkId(thread))
   // The threads' values are summed, so only the first thread reports the state.
   const row = policy.isEnforced && context.thread === 0 ? new MetricRow(context.init.metrics, 1) : undefined
@@ -52,7 +54,8 @@ export function openSecurity (context: ThreadContext<ReactorInit>, ports: Reacto
       return { security, rights: new Rights(policy, security, audit) }
     },
     secure: (gateway, metrics, requestMemoryBytes) => {
-      gateway.quotas = new Quotas({ gateway, security: gateway.security!, edges, clock: ports.clock, metrics })
+      const connections = new ConnectionCounts(context.init.connectionCounts, context.thread)
+      gateway.quotas = new Quotas({ gateway, security: gateway.security!, edges, connections, clock, metrics })
       return { guard, logins: openLogins(gateway, metrics, requestMemoryBytes) }
     },
     admitToJobs: ({ logins, rights, quotas }) => (connection, listener, port, resume) =>

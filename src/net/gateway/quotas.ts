@@ -5,7 +5,7 @@ import type { Message } from '../../base/effect.ts'
 import { type MetricRow, metrics, quotaNames } from '../../base/metrics/metrics.ts'
 import type { TimerId } from '../../runtime/actor.ts'
 import { type Caller, hostOf } from '../../security/caller.ts'
-import { ConnectionCounts, type Counts } from '../../security/connection-counts.ts'
+import type { ConnectionCounts } from '../../security/connection-counts.ts'
 import type { QuotaName } from '../../security/quota.ts'
 import { QuotaBuckets, type Spending } from '../../security/quota-buckets.ts'
 import { addressLimits, type Limit } from '../../security/quota-limits.ts'
@@ -15,11 +15,7 @@ import { Throttle, type ThrottleHost } from './throttle.ts'
 /** Sent to the other network actors. A lost report only lets its spending go unnoticed there. */
 export interface QuotaReport extends Message {
   readonly kind: 'quota-report'
-  readonly from: ActorId
   readonly spent: readonly Spending[]
-  readonly connections: Counts
-  /** Whether `connections` has all counts of the sender instead of the changed ones. */
-  readonly isComplete: boolean
 }
 
 /** The part of the gateway that quotas use. */
@@ -35,6 +31,7 @@ export interface QuotasParts {
   readonly security: Pick<SecurityCache, 'tables' | 'onChange'>
   /** The network actors of all threads. */
   readonly edges: readonly ActorId[]
+  readonly connections: ConnectionCounts
   readonly clock: Pick<Clock, 'monotonicMs'>
   readonly metrics: MetricRow
 }
@@ -46,16 +43,13 @@ const addressKey = (host: string): string => `ip ${host}`
 export class Quotas implements ThrottleHost {
   readonly #parts: QuotasParts
   readonly #buckets = new QuotaBuckets()
-  readonly #connections = new ConnectionCounts()
   #isReportDue = false
-  /** Whether any entity has `ringmq.connections`. Otherwise no counts are reported. */
-  #limitsConnections = false
   revision = 0
 
   constructor (parts: QuotasParts) {
     this.#parts = parts
     parts.security.onChange(({ quotas }) => {
-      if (quotas) this.#changed()
+      if (quotas) this.revision++
     })
   }
 
@@ -91,17 +85,13 @@ export class Quotas implements ThrottleHost {
     return throttle
   }
 
-  receive ({ from, spent, connections, isComplete }: QuotaReport): void {
-    const nowMs = this.nowMs()
-    this.#buckets.subtract(spent, nowMs)
-    this.#connections.learn(from, connections, isComplete, nowMs)
+  receive ({ spent }: QuotaReport): void {
+    this.#buckets.subtract(spent, this.nowMs())
   }
 
   /** Must be called every few seconds. */
   sweep (): void {
     this.#buckets.sweep(this.nowMs())
-    this.#connections.sweep(this.nowMs())
-    this.#reportConnections()
   }
 
   // ---- what throttles use (ThrottleHost)
@@ -119,10 +109,7 @@ export class Quotas implements ThrottleHost {
   charge (limit: Limit, amount: number): number {
     if (amount > 0 && !this.#isReportDue) {
       this.#isReportDue = true
-      this.later(reportMs, () => {
-        this.#isReportDue = false
-        this.#report({ spent: this.#buckets.report() })
-      })
+      this.later(reportMs, () => this.#report())
     }
     return this.#buckets.charge(limit, amount, this.nowMs())
   }
@@ -132,38 +119,21 @@ export class Quotas implements ThrottleHost {
   }
 
   addConnection (key: string, limit: Limit | undefined): string | undefined {
-    if (limit !== undefined && this.#connections.total(key) >= limit.value) {
-      this.countThrottle(limit.name)
-      return `the quota ringmq.connections is reached: ${limit.value} on this broker`
-    }
-    this.#count(key, 1)
-    return undefined
+    const total = this.#parts.connections.change(key, 1)
+    if (limit === undefined || total <= limit.value) return undefined
+    this.removeConnection(key)
+    this.countThrottle(limit.name)
+    return `the quota ringmq.connections is reached: ${limit.value} on this broker`
   }
 
   removeConnection (key: string): void {
-    this.#count(key, -1)
+    this.#parts.connections.change(key, -1)
   }
 
-  /** A count is reported at once, because a connection that was admitted in error would stay. */
-  #count (key: string, change: 1 | -1): void {
-    const count = this.#connections.change(key, change)
-    if (this.#limitsConnections) this.#report({ connections: [[key, count]] })
-  }
-
-  #changed (): void {
-    this.revision++
-    const before = this.#limitsConnections
-    this.#limitsConnections = this.stored.values().some(({ values }) => 'ringmq.connections' in values)
-    if (!before) this.#reportConnections()
-  }
-
-  #reportConnections (): void {
-    if (this.#limitsConnections) this.#report({ connections: this.#connections.own, isComplete: true })
-  }
-
-  #report ({ spent = [], connections = [], isComplete = false }: Partial<QuotaReport>): void {
+  #report (): void {
     const { gateway, edges } = this.#parts
-    const report: QuotaReport = { kind: 'quota-report', from: gateway.self, spent, connections, isComplete }
+    this.#isReportDue = false
+    const report: QuotaReport = { kind: 'quota-report', spent: this.#buckets.report() }
     for (const edge of edges) if (edge !== gateway.self) gateway.tell<QuotaReport>(edge, report)
   }
 }

@@ -21,13 +21,19 @@ export const consoleLimits = {
   waitingMax: 512
 }
 
-const nodeFlags = ['--max-old-space-size=384', '--max-semi-space-size=8', '--v8-pool-size=1']
+/** The process shares a container's memory with the broker, so it must run out of heap before the kernel kills both. */
+function nodeFlags (memoryBytes: number): string[] {
+  const heapMib = Math.min(384, Math.max(96, Math.floor(memoryBytes / 4 / 2 ** 20)))
+  return [`--max-old-space-size=${heapMib}`, '--max-semi-space-size=8', '--v8-pool-size=1']
+}
 
 export interface ConsoleProcessOptions {
   readonly socket: LocalSocket
   /** The module that the process runs. */
   readonly entry: URL
   readonly logger: Pick<Logger, 'info' | 'warn'>
+  /** The memory limit, or the machine's memory. */
+  readonly memoryBytes: number
   readonly limits?: typeof consoleLimits
 }
 
@@ -80,10 +86,10 @@ export class ConsoleProcess {
   }
 
   #start (): Run | undefined {
-    const { socket: { key }, entry, logger, limits } = this.#options
+    const { socket: { key }, entry, logger, limits, memoryBytes } = this.#options
     let child: ChildProcess
     try {
-      child = fork(entry, [], { execArgv: nodeFlags, stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
+      child = fork(entry, [], { execArgv: nodeFlags(memoryBytes), stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
     } catch (error) {
       this.#failed((error as Error).message)
       return undefined

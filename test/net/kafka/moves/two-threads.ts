@@ -14,6 +14,7 @@ import type { MovePort } from '../../../../src/net/kafka/moves/connection-moves.
 import { ThreadLoad } from '../../../../src/net/kafka/moves/thread-load.ts'
 import { guard } from '../../../../src/net/kafka/rights/rules.ts'
 import type { Session } from '../../../../src/net/kafka/session.ts'
+import { ConnectionCounts, createConnectionCounts } from '../../../../src/security/connection-counts.ts'
 import { createSharedSlots } from '../../../../src/runtime/threads/shared-slots.ts'
 import { noAudit } from '../../../../src/security/audit.ts'
 import type { SecurityRecord } from '../../../../src/security/records.ts'
@@ -142,7 +143,14 @@ function securityOf (listener: ListenerConfig): Pick<ReactorSecurity, 'openRight
       return { security, rights: new Rights({ isEnforced: true, superUsers: [] }, security, noAudit) }
     },
     secure: (gateway, row, requestMemoryBytes) => {
-      gateway.quotas = new Quotas({ gateway, security: gateway.security!, edges: [], clock: systemClock, metrics: row })
+      gateway.quotas = new Quotas({
+        gateway,
+        security: gateway.security!,
+        edges: [],
+        connections: new ConnectionCounts(createConnectionCounts(1), 0),
+        clock: systemClock,
+        metrics: row
+      })
       return { guard, logins: openLogins(gateway, row, requestMemoryBytes) }
     }
   }
