@@ -77,7 +77,7 @@ export interface ReactorInit {
   readonly cleanerSlots: SharedArrayBuffer
   /** Limits how many threads check a password or token at a time. */
   readonly loginSlots: SharedArrayBuffer
-  /** See security/connection-counts.ts. Empty if security is off. */
+  /** See runtime/threads/connection-counts.ts. Empty if security is off. */
   readonly connectionCounts: SharedArrayBuffer
   /** The state of the replication throttle; see runtime/threads/shared-buckets.ts. */
   readonly replicationBuckets: SharedArrayBuffer

@@ -1,6 +1,6 @@
 /** Which quota applies to a client, and how the threads' buckets and connection counts add up. */
 import t from 'tap'
-import { ConnectionCounts, createConnectionCounts } from '../../src/security/connection-counts.ts'
+import { ConnectionCounts, createConnectionCounts } from '../../src/runtime/threads/connection-counts.ts'
 import { entityKey, type Quota, type QuotaEntity } from '../../src/security/quota.ts'
 import { bucketsMax, QuotaBuckets } from '../../src/security/quota-buckets.ts'
 import { clientLimits, type Limit } from '../../src/security/quota-limits.ts'

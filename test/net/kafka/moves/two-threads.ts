@@ -14,7 +14,7 @@ import type { MovePort } from '../../../../src/net/kafka/moves/connection-moves.
 import { ThreadLoad } from '../../../../src/net/kafka/moves/thread-load.ts'
 import { guard } from '../../../../src/net/kafka/rights/rules.ts'
 import type { Session } from '../../../../src/net/kafka/session.ts'
-import { ConnectionCounts, createConnectionCounts } from '../../../../src/security/connection-counts.ts'
+import { ConnectionCounts, createConnectionCounts } from '../../../../src/runtime/threads/connection-counts.ts'
 import { createSharedSlots } from '../../../../src/runtime/threads/shared-slots.ts'
 import { noAudit } from '../../../../src/security/audit.ts'
 import type { SecurityRecord } from '../../../../src/security/records.ts'

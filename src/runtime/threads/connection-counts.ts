@@ -4,7 +4,7 @@
  * Each thread publishes its counts in a shared hash table that only it writes. It counts a connection before it reads
  * the total, so of two threads that want the last place, at least one sees the other.
  */
-import { hash } from 'node:crypto'
+import { hash128 } from '../../base/encoding/murmur3.ts'
 
 /** A key whose bucket is full counts only on its own thread. With 20,000 keys, that happens to fewer than one. */
 const bucketSlots = 16
@@ -34,9 +34,10 @@ export class ConnectionCounts {
     let total = (this.#own.get(key) ?? 0) + change
     if (total === 0) this.#own.delete(key)
     else this.#own.set(key, total)
-    const digest = hash('sha256', key, 'buffer')
-    const id = digest.readBigInt64LE()
-    const bucket = digest.readUInt32LE(8) * bucketSlots % threadSlots
+    const [bytes, hash] = [Buffer.from(key), new Uint32Array(4)]
+    hash128(new DataView(bytes.buffer, bytes.byteOffset), 0, bytes.length, hash)
+    const id = new BigInt64Array(hash.buffer)[0]!
+    const bucket = hash[2]! * bucketSlots % threadSlots
     const hasKey = (slot: number): boolean => Atomics.load(this.#ids, slot) === id
     const ownBucket = this.#ownTable + bucket
     const ownSlot = findSlot(ownBucket, hasKey) ?? findSlot(ownBucket, slot => this.#counts[slot] === 0)
