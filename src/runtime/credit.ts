@@ -97,10 +97,6 @@ export class Credits {
    * Calls `resume` once, when the request can be admitted. The callback must take the credit, which no other caller can
    * take meanwhile. Each source must wait for only one request at a time, as that is what bounds the queues.
    */
-  waitFor (target: ActorId, bytes: number, resume: () => void): void {
-    this.waitForAll([{ target, bytes }], resume)
-  }
-
   waitForAll (wanted: readonly CreditWanted[], resume: () => void): void {
     const waiter = { wanted, resume }
     const targets = new Set<ActorId>()

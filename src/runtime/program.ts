@@ -64,7 +64,6 @@ export interface RunningProgram {
   /** One factory per actor type. A factory is called again after a crash, and on the new thread after a move. */
   readonly factories: Readonly<Record<string, (spec: any, context: ActorContext) => Promise<Actor>>>
   onEvent?(event: RuntimeEvent): void
-  setLogLevel?(level: string): void
   /** Called with the data that has replaced {@link ThreadContext.init}. */
   update?(init: any): void
   /** Takes the other end of a channel that a thread has opened with {@link ThreadContext.openPort}. */

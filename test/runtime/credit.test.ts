@@ -46,10 +46,10 @@ t.test('who waits is resumed in order, can take in the callback, and is not over
   const credits = new Credits({ countMax: 10, bytesMax: 100 })
   const order: string[] = []
   credits.take(a, 100)
-  credits.waitFor(a, 60, () => {
+  credits.waitForAll([{ target: a, bytes: 60 }], () => {
     order.push(`first ${credits.take(a, 60)}`)
   })
-  credits.waitFor(a, 60, () => {
+  credits.waitForAll([{ target: a, bytes: 60 }], () => {
     order.push(`second ${credits.take(a, 60)}`)
   })
   t.notOk(credits.take(a, 1))
@@ -69,7 +69,7 @@ t.test('a waiter for two targets holds nothing, and its turn lets those behind i
   credits.waitForAll([{ target: a, bytes: 1 }, { target: b, bytes: 1 }], () => {
     order.push('both')
   })
-  credits.waitFor(b, 1, () => {
+  credits.waitForAll([{ target: b, bytes: 1 }], () => {
     order.push(`b ${credits.take(b, 1)}`)
   })
   credits.give(b, 1)

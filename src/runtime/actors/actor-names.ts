@@ -3,7 +3,6 @@ import type { ActorId } from '../../base/ids.ts'
 
 export class ActorNames {
   readonly #ids = new Map<string, ActorId>()
-  readonly #names = new Map<ActorId, string>()
   readonly #max: number
   /** The names of removed actors, oldest first. Their ids are reused only when no fresh id is left. */
   readonly #retired = new Set<string>()
@@ -19,10 +18,6 @@ export class ActorNames {
     return this.#ids.get(name)
   }
 
-  nameOf (id: ActorId): string | undefined {
-    return this.#names.get(id)
-  }
-
   /** @throws when all ids are in use */
   idOf (name: string): ActorId {
     const known = this.#ids.get(name)
@@ -32,7 +27,6 @@ export class ActorNames {
     }
     const id = this.#next < this.#max ? this.#next++ as ActorId : this.#takeRetired()
     this.#ids.set(name, id)
-    this.#names.set(id, name)
     return id
   }
 

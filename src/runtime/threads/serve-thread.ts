@@ -94,9 +94,6 @@ export async function serveThread (data: unknown, port: MessagePort): Promise<vo
       heapUsedBytes: getHeapStatistics().used_heap_size,
       program: running?.stats?.()
     }),
-    setLogLevel: async level => {
-      running?.setLogLevel?.(level)
-    },
     acceptPort: async accepted => {
       if (running?.acceptPort === undefined) accepted.close()
       else running.acceptPort(accepted)

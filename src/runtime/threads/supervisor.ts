@@ -229,10 +229,6 @@ export class Supervisor implements SupervisorControl {
       .catch(() => port.close())
   }
 
-  async setLogLevel (level: string): Promise<void> {
-    await this.#onAll(this.#options.callMs, control => control.setLogLevel(level))
-  }
-
   /** Replaces the program's `init` on all threads, including those that are starting or will replace a thread. */
   async update (init: unknown): Promise<void> {
     this.#init = init
@@ -253,7 +249,9 @@ export class Supervisor implements SupervisorControl {
     if (this.#closing) return false
     this.#closing = true
     this.#watch?.close()
-    await this.#onAll(this.#options.closeMs, control => control.drain())
+    await Promise.allSettled(this.#slots.map(async ({ index, running }) => {
+      if (running) await this.#call(index, this.#options.closeMs, control => control.drain())
+    }))
     const clean = await this.#closeActors()
     await Promise.all(this.#slots.map(async ({ thread }) => {
       if (thread !== undefined) await this.#terminate(thread)
@@ -553,12 +551,6 @@ export class Supervisor implements SupervisorControl {
     const { thread } = this.#slots[index]!
     if (thread === undefined) throw new ThreadGone(`thread ${index} is being replaced`)
     return await thread.call(deadlineMs, work)
-  }
-
-  async #onAll (deadlineMs: number, work: (control: RemoteControl) => Promise<void>): Promise<void> {
-    await Promise.all(this.#slots.map(async ({ index, running }) => {
-      if (running) await this.#call(index, deadlineMs, work).catch(() => {})
-    }))
   }
 
   async #serialize (id: ActorId, work: () => Promise<void>): Promise<void> {

@@ -63,7 +63,6 @@ export interface ThreadControl {
   connect(ends: LinkEnds): Promise<void>
   disconnect(thread: ThreadIndex): Promise<void>
   stats(): Promise<ThreadStats>
-  setLogLevel(level: string): Promise<void>
   /** Does nothing before `open`, whose own `init` is at least as new. */
   update(init: unknown): Promise<void>
   acceptPort(port: MessagePort): Promise<void>
