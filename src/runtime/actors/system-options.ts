@@ -27,7 +27,7 @@ export const systemLimits = {
   lateRepliesMax: 4096,
   /** More than a thread's clients may have in flight, so that a move makes them wait and rejects no writes. */
   heldBytesMax: 24 << 20,
-  /** A move syncs and reopens a log, which a slow disk delays. A producer with acks=0 cannot repeat what is rejected. */
+  /** A move syncs and reopens a log, which a slow disk delays. A producer with acks=0 cannot repeat a write. */
   heldMs: 60_000,
   /** The longest time that an idle thread sleeps before it polls its rings. Another thread can wake it sooner. */
   sleepMs: 1000,
