@@ -10,7 +10,7 @@
  *                        +---------- reserved --bury--> buried --kick--> ready
  *                                        +--delete--> removed or done, as from all other states
  * ```
- * Reservation deadlines are kept only in memory. docs/guides/jobs.md explains the rules and the reasons for them.
+ * Reservation deadlines are kept only in memory. docs/internals/job-queue.md explains the rules and their reasons.
  */
 import { ErrorCode } from '../../domain/error-code.ts'
 import type { Message } from '../../base/effect.ts'

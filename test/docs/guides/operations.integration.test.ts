@@ -97,7 +97,7 @@ t.test('a secured cluster', needs('openssl'), async t => {
 })
 
 t.test('racks', async t => {
-  await followGuide(t, 'docs/operations/racks.md', { ...ownBrokers, before: noJobsPort })
+  await followGuide(t, 'docs/operations/racks.md', { broker: false, before: noJobsPort, repeat: /topic create/ })
 })
 
 t.test('etcd', { skip: withoutEtcd ?? false }, async t => {
