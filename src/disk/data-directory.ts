@@ -174,17 +174,6 @@ export class DataDirectory {
     await this.#write({ clusterId, nodeNumber, ...place })
   }
 
-  /** Saves the addresses of the other members for the next start. An unchanged list is not written. */
-  async rememberPeers (peers: readonly PeerAddress[]): Promise<void> {
-    const sorted = peers.toSorted((a, b) => a.member - b.member).map(({ member, nodeId, host, port }) => ({
-      member,
-      nodeId,
-      host,
-      port
-    }))
-    await this.#write({ peers: sorted })
-  }
-
   /** See {@link markJournalUse}. */
   async markJournalUse (): Promise<void> {
     await markJournalUse(this.#disk, this.metaFolder)

@@ -132,7 +132,6 @@ t.test('peers are remembered, with their newest address, and never this broker i
       directoryId: index === 2 ? directory.identity.directoryId : `d${index}`
     }))
   )
-  await directory.identify(clusterId, 2, { member: 2, founders, peers: [] })
   const address = (member: number, port: number) => ({
     member: member as MemberId,
     nodeId: member as NodeId,
@@ -140,12 +139,10 @@ t.test('peers are remembered, with their newest address, and never this broker i
     port
   })
   const earlierSelf = { ...address(7, 1), nodeId: 2 as NodeId }
-  await Promise.all([
-    directory.rememberPeers([address(4, 1), address(1, 1)]),
-    directory.rememberPeers([address(5, 1), address(1, 2), earlierSelf])
-  ])
+  const place = { member: 2, founders, peers: [address(1, 2), address(5, 1), earlierSelf] }
+  await directory.identify(clusterId, 2, place)
   const writes = disk.counts.get('rename')
-  await directory.rememberPeers([address(1, 2), earlierSelf, address(5, 1)])
+  await directory.identify(clusterId, 2, place)
   t.equal(disk.counts.get('rename'), writes, 'what is known is not written')
   const membership = await find(await open(disk), { raftAddr: '10.0.0.2:7001', nodeId: 'b2' })
   t.same(membership.peers.map(({ member, host, port }) => [member, host, port]), [
