@@ -7,7 +7,7 @@ import { loadClient } from '../../src/config/client-config.ts'
 import { isClientFile } from '../../src/config/config-file.ts'
 import { loadConfig } from '../../src/config/config.ts'
 import { buildProgram } from '../../src/cli/program.ts'
-import { blocksOf, pages, root, textOf, transcriptOf } from './pages.ts'
+import { blocksOf, fileNameOf, pages, root, textOf, transcriptOf } from './pages.ts'
 
 process.chdir(root)
 
@@ -28,6 +28,33 @@ t.test('it names only released commits', async t => {
   const hashes = named(/(?<![\w-])(?=[a-f]*\d)(?=\d*[a-f])([\da-f]{7}|[\da-f]{40})(?![\w-])/g)
   const afterWord = named(/\bcommits?\s+`?([\da-f]{7,40})(?![\w-])/gi)
   t.strictSame([...hashes, ...afterWord].filter(([, hash]) => !releasedCommits.includes(hash.slice(0, 7))), [])
+})
+
+const guides = pages.filter(page => page.startsWith('docs/guides/'))
+
+t.test('guides describe only this version', async t => {
+  const history =
+    /(feature\s+level|\b0\.[12]\.0\b|version\s+0\.\d|(?:earlier|older)\s+(?:version|release|SDK|broker))/gi
+  const found = [...named(history), ...named(new RegExp(`(${releasedCommits.join('|')})`, 'g'))]
+  t.strictSame(found.filter(([page]) => guides.includes(page)), [])
+})
+
+t.test('a test follows each guide, and reaches each of its programs', async t => {
+  const tests = globSync('test/docs/guides/*.test.ts').map(path => readFileSync(path, 'utf8')).join('')
+  for (const page of guides) {
+    const blocks = blocksOf(page, 'js', 'ts', 'sh', 'console')
+    if (blocks.length > 0) t.ok(tests.includes(`'${page}'`), page)
+    for (const program of blocksOf(page, 'js', 'ts')) {
+      const name = fileNameOf(program)
+      t.ok(name && blocks.some(other => fileNameOf(other) !== name && other.code.includes(name)), program.place)
+    }
+  }
+})
+
+t.test("the README's figures are those of the page on performance", async t => {
+  const figuresOf = (page: string): string[] => textOf(page).match(/(?<=\| )[\d,.]+(?= \|)/g)!
+  const measured = figuresOf('docs/reference/performance.md')
+  t.strictSame(figuresOf('README.md').filter(figure => !measured.includes(figure)), [])
 })
 
 t.test('its paths exist', async t => {

@@ -109,13 +109,17 @@ export const same = (quoted: Required<Actor<Message>>, real: Required<RealActor>
 
 t.test('every example of the manual compiles', async t => {
   // The programs of a page import each other, so each page gets a folder.
-  const files = pages.map(page => [
-    page.replace(/\W/g, '-'),
-    Object.fromEntries(blocksOf(page, 'js', 'ts').map(block => [
-      fileNameOf(block) ?? `line-${block.place.split(':')[1]}.${block.language}`,
-      frames[page]?.(block.code) ?? block.code
-    ]))
-  ] as const)
+  const files = pages.map(page =>
+    [
+      page.replace(/\W/g, '-'),
+      Object.fromEntries(
+        blocksOf(page, 'js', 'ts').map(block => [
+          fileNameOf(block) ?? `line-${block.place.split(':')[1]}.${block.language}`,
+          frames[page]?.(block.code) ?? block.code
+        ])
+      )
+    ] as const
+  )
   t.ok(files.flatMap(([, programs]) => Object.keys(programs)).length > 20)
   t.equal(errorsIn(t, { ...Object.fromEntries(files), 'surroundings.d.ts': manualSurroundings }), '')
 })

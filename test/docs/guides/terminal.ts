@@ -16,7 +16,7 @@ const setup = `
 trap 'kill -9 -- -$$' EXIT
 trap 'has_failed=1' ERR
 shopt -s expand_aliases
-npx () { "$@"; }
+alias npx=''
 `
 
 export class Terminal {
