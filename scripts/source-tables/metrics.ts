@@ -4,7 +4,7 @@ import { gaugesOf } from '../../src/monitor/gauges.ts'
 import { metricsPage } from '../../src/net/http/metrics-page.ts'
 import { markdownTable } from '../marked-tables.ts'
 
-const { text } = await metricsPage(createMetrics(1), () => undefined, {
+const { text } = await metricsPage(createMetrics(1), {}, {
   version: '',
   isController: true,
   knowsController: true,

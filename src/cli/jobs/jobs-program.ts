@@ -58,8 +58,8 @@ export function addJobsCommands (program: Command): void {
         '   "children": [{"tube": "resize", "body": {"file": "cat.png"}}]}\n' +
         'Each job may have priority, delay, ttr, key, keep and keepFailed, as the flags of put. ' +
         'The keepFailed of the root is the default for all jobs. A body that is a string is ' +
-        'stored without its quotes, and any other as typed, without its white space. The root may have idempotencyKey, and ' +
-        '"onChildFailure": "run" to let parents ignore buried children.'
+        'stored without its quotes, and any other as typed, without its white space. The root may have ' +
+        'idempotencyKey, and "onChildFailure": "run" to let parents ignore buried children.'
     )
   add(
     'wait <ids...>',

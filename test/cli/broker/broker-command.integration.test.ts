@@ -129,7 +129,7 @@ t.test('help, version, and mistakes in usage', async t => {
   t.match((await ringmq(['broker', '--help'])).stdout.toString(), /--log-flush <value>/)
   t.match((await ringmq(['consume', '--help'])).stdout.toString(), /--follow[\s\S]*Examples:/)
   t.match(await ringmq(['consum']), { code: 2, stderr: /Did you mean consume/ })
-  t.match(await ringmq(['consume', '--topik', 'x']), { code: 2, stderr: /Did you mean --topic/ })
+  t.match(await ringmq(['consume', '--partiton', 'x']), { code: 2, stderr: /Did you mean --partition/ })
 })
 
 t.test('the banner names deduplication', async t => {
