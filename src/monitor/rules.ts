@@ -159,7 +159,7 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
     SchedulesOverdue: {
       ...own,
       severity: 'critical',
-      condition: `The tick of a schedule is more than ${span(overdue)} overdue`,
+      condition: `The run of a schedule is more than ${span(overdue)} overdue`,
       remedy: '"ringmq schedule list" shows which. Check the free disk space, and whether the job queue is full.',
       promql: `ringmq_schedule_overdue_seconds > ${overdue}`,
       check: above('scheduleOverdue', overdue),
@@ -168,13 +168,13 @@ export function alertRules (config: MonitorConfig): Readonly<Record<RuleName, Ru
     ScheduleTicksMissed: {
       ...own,
       severity: 'warning',
-      condition: 'A schedule has dropped ticks in the last 15 minutes because they were too late',
+      condition: 'A schedule has dropped runs in the last 15 minutes because they were too late',
       remedy:
-        'The log names the schedules. "ringmq schedule trigger" runs one now, and a longer window keeps its ticks.',
+        'The log names the schedules. "ringmq schedule trigger" runs one now, and a longer window keeps late runs.',
       forMs: 0,
       promql: 'ringmq_schedule_missed_ticks > 0',
       check: above('missedTicks', 0),
-      summary: (broker, ticks) => `Schedules on broker ${broker} have missed ${ticks} of their ticks`
+      summary: (broker, ticks) => `Schedules on broker ${broker} have missed ${ticks} of their runs`
     },
     SchedulesSuspended: {
       ...own,

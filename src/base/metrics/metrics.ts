@@ -290,7 +290,7 @@ export const metrics = {
   schedules: gauge('schedules', 'Schedules of messages and jobs, in partitions that this broker leads'),
   schedulesSuspended: gauge(
     'schedules_suspended',
-    'Schedules whose due tick does not run, because their owner was deleted or lacks a right'
+    'Schedules whose due run is held back, because their owner was deleted or lacks a right'
   ),
   scheduleRuns: counter('schedule_runs_total', 'Ticks of schedules that stored a message or put a job'),
   scheduleDroppedTicks: counter(
@@ -303,7 +303,7 @@ export const metrics = {
   ),
   scheduleOverdueSeconds: gauge(
     'schedule_overdue_seconds',
-    'How long the oldest due tick has waited, for example for a full disk or queue',
+    'How long the oldest due run has waited, for example for a full disk or queue',
     { isMax: true }
   ),
   wheelEntries: gauge('timing_wheel_entries', 'Timers in the timing wheel', { perThread: true }),

@@ -151,7 +151,7 @@ export interface LimitStorage {
 export interface NewSchedule {
   /** The schedule's name, which is unique within the topic of its job. */
   readonly name: string
-  /** The job that each tick puts. */
+  /** The job that each run puts. */
   readonly job: Omit<NewJob, 'delayMs' | 'uniqueId' | 'debounceId' | 'trace'>
   /**
    * Makes the job the root of a flow. Followed by the root, `descendants` is the list that `putFlow` takes. Only
@@ -171,11 +171,11 @@ export interface JobScheduleInfo {
   readonly name: string
   readonly topic: string
   readonly timing: Timing
-  /** The next tick, in milliseconds since 1970. During a pause, it is the one that resuming now would run. */
+  /** The time of the next run, in milliseconds since 1970. During a pause, it presumes that you resume now. */
   readonly nextTickMs: number
-  /** How many ticks put no job, because they were missed or the last run had not ended. */
+  /** How many runs put no job, because they were missed or the last run had not ended. */
   readonly droppedTicks: number
-  /** The job that the schedule has put last, and its tick. The tick is unknown if an older version has put the job. */
+  /** The job that the schedule has put last, and the planned time of that run if it is known. */
   readonly lastRun?: { readonly jobId: number, readonly tickMs?: number | undefined } | undefined
   /** True while the schedule is paused. */
   readonly isPaused?: boolean | undefined
@@ -186,7 +186,7 @@ export interface JobScheduleInfo {
 }
 
 /**
- * Schedules, which put a job at each tick.
+ * Schedules, which put a job at each tick, which is the planned time of a run.
  *
  * - A sweep of the job's topic ticks the schedule, by the storage's clock. Advancing the next tick and putting the job
  *   are one atomic change, so each tick runs once, however many processes sweep.

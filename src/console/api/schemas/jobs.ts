@@ -116,7 +116,7 @@ const reserved = {
   crashes: doc(v.number(), 'The reservations that ended because the time to run expired or the worker was lost.'),
   key: v.nullable(v.string()),
   keepsResult: doc(v.boolean(), 'Whether a result is stored, because the job was put with `keep` or has a parent.'),
-  runKey: doc(v.nullable(v.string()), '`NAME@TICK` if a schedule has put the job; the tick is in milliseconds.'),
+  runKey: doc(v.nullable(v.string()), '`NAME@TIME` if a schedule has put the job, with the planned time in ms.'),
   trace: doc(v.nullable(v.string()), "The trace context of the job's producer."),
   body: bytes
 }

@@ -20,15 +20,15 @@ import { content, newMessage } from './messages.ts'
 import { ofTopic } from './topics.ts'
 
 const name = boundedBytes(200)
-const missed = doc(v.picklist(['once', 'skip']), 'Whether ticks before the window merge into one run, or are dropped.')
-const overlap = doc(v.picklist(['allow', 'skip']), 'With `skip`, a tick is dropped while the last job is unfinished.')
+const missed = doc(v.picklist(['once', 'skip']), 'Whether runs before the window merge into one, or are dropped.')
+const overlap = doc(v.picklist(['allow', 'skip']), 'With `skip`, a run is dropped while the last job is unfinished.')
 
 const timing = {
   cron: v.optional(doc(text(1, 500), 'Five fields, six with seconds first, or a nickname such as `@daily`.')),
   timeZone: v.optional(doc(text(1, 100), 'The time zone of `cron`, such as `Europe/Berlin`; UTC by default.')),
-  every: v.optional(duration('3650d', '3650d; in place of `cron`, it ticks at its multiples since 1970')),
-  offset: v.optional(duration('3650d', '`every`, whose ticks it shifts')),
-  window: v.optional(duration('3650d', '1,000 ticks; after an outage, every tick runs that is less late'), '1m'),
+  every: v.optional(duration('3650d', '3650d; in place of `cron`, it runs at its multiples since 1970')),
+  offset: v.optional(duration('3650d', '`every`, whose runs it shifts')),
+  window: v.optional(duration('3650d', '1,000 runs; a missed run is made up if it is less late than this'), '1m'),
   missed: v.optional(missed, 'once')
 }
 
@@ -51,18 +51,18 @@ export const schedule = v.object({
   overlap,
   nextRuns: doc(v.array(v.object(tick)), 'The next three. The first is in the past while it has to wait.'),
   lastRun: v.nullable(v.object({ ...tick, offset: known, jobId: known })),
-  droppedTicks: doc(v.number(), 'The ticks that were missed, or overlapped an unfinished job.'),
+  droppedTicks: doc(v.number(), 'The runs that were missed, or overlapped an unfinished job.'),
   bytes: v.number(),
-  isPaused: doc(v.boolean(), 'During a pause, `nextRuns` has the ticks that resuming now would run.'),
+  isPaused: doc(v.boolean(), 'During a pause, `nextRuns` has the runs that would follow if it resumed now.'),
   owner: doc(v.nullable(v.string()), 'The principal that has set it last. Its rights and quota apply to each run.'),
   suspension: doc(v.nullable(v.string()), 'Why the schedule is suspended; null if it is not.')
 })
 export type Schedule = Shape<typeof schedule>
 
 const listing = { query: { search, ...paging() }, response: page(schedule, { total: v.number() }) }
-const upsert = 'If its ticks are unchanged, a schedule keeps its next one, so no run is lost or repeated.'
-const pausing = 'The ticks during a pause never run. A schedule that is set again stays paused.'
-const triggering = 'It runs even if it is paused or its last job is unfinished. Its next tick stays.'
+const upsert = 'If its timing is unchanged, a schedule keeps its next run, so none is lost or repeated.'
+const pausing = 'Runs that fall into the pause are skipped. A schedule that is set again stays paused.'
+const triggering = 'It runs even if it is paused or its last job is unfinished. Its timing stays.'
 const inPartition = { partition: v.optional(doc(int32(), 'By default all partitions are searched.')) }
 const changeInTopic = {
   method: 'POST',
@@ -101,7 +101,7 @@ export const listTopicSchedules = endpoint({
 export const setTopicSchedule = endpoint({
   method: 'PUT',
   path: '/topics/:topic/schedules/:name',
-  summary: 'Send a message at each tick of a schedule',
+  summary: 'Send a message at each run of a schedule',
   description: upsert,
   right: 'Write on the topic',
   params: { ...ofTopic, name },
@@ -166,8 +166,8 @@ export const listTubeSchedules = endpoint({
 export const setTubeSchedule = endpoint({
   method: 'PUT',
   path: '/tubes/:tube/schedules/:name',
-  summary: 'Put a job at each tick of a schedule',
-  description: `${upsert} The name belongs to the tube. With children, each tick puts a flow.`,
+  summary: 'Put a job at each run of a schedule',
+  description: `${upsert} The name belongs to the tube. With children, each run puts a flow.`,
   right: 'Write on every tube',
   params: { ...ofTube, name },
   body: v.strictObject({

@@ -67,12 +67,12 @@ export function SetSchedule (
 }
 
 const controls = {
-  pause: ['Pause', 'Paused', 'No tick runs until the schedule is resumed, even if a program sets it again.'],
-  resume: ['Resume', 'Resumed', 'The schedule goes on with its next tick. The ticks during the pause do not run.'],
+  pause: ['Pause', 'Paused', 'The schedule does not run until it is resumed, even if a program sets it again.'],
+  resume: ['Resume', 'Resumed', 'The schedule goes on with its next run. Runs that fell into the pause are skipped.'],
   trigger: [
     'Run',
     'Started a run of',
-    'It runs now, even if it is paused or its last job is unfinished. Its next tick stays.'
+    'It runs now, even if it is paused or its last job is unfinished. Its timing stays.'
   ]
 } as const
 

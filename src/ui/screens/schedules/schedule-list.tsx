@@ -24,7 +24,7 @@ const keyOf = ({ topic, tube, partition, name }: Schedule): string =>
   `${topic ?? encodeURIComponent(tube!)}:${partition ?? ''}:${name}`
 
 export function AllSchedules (): VNode {
-  return <Page title='Schedules' about='A schedule sends a message or puts a job at each of its ticks.'>
+  return <Page title='Schedules' about='A schedule sends a message or puts a job at recurring times.'>
     <Schedules />
   </Page>
 }
@@ -135,9 +135,9 @@ function Drawer ({ schedule, isLate }: { schedule: Schedule, isLate: boolean }):
           Timing: timingText(schedule),
           Size: bytes(schedule.bytes),
           'Catch-up window': duration(schedule.windowMs),
-          'Older ticks': missedTexts[schedule.missed],
+          'Older runs': missedTexts[schedule.missed],
           'If the last job is unfinished': tube !== null && overlapTexts[schedule.overlap],
-          'Dropped ticks': count(schedule.droppedTicks)
+          'Dropped runs': count(schedule.droppedTicks)
         }} />
       <div class='part'>
         <h3>Last run</h3>

@@ -7,7 +7,7 @@ import type { QueryFor } from '../../state/api.ts'
 import { duration, typedDuration } from '../../text/format.ts'
 
 export const missedTexts = { once: 'Run once', skip: 'Are dropped' }
-export const overlapTexts = { skip: 'Drop the tick', allow: 'Put another job' }
+export const overlapTexts = { skip: 'Drop the run', allow: 'Put another job' }
 
 export function timingText ({ cron, timeZone, everyMs, offsetMs }: Schedule): string {
   if (cron !== null) return `${cron} in ${timeZone}`
@@ -74,8 +74,8 @@ export function TimingFields ({ schedule, values }: { schedule: Schedule | undef
         label='Catch-up window'
         initial={typedDuration(schedule?.windowMs)}
         placeholder='1m'
-        hint='After an outage, every tick runs that is less late.' />
-      <Select name='missed' label='Older ticks' initial={schedule?.missed} options={Object.entries(missedTexts)} />
+        hint='After an outage, a missed run is made up if it is less late than this.' />
+      <Select name='missed' label='Older runs' initial={schedule?.missed} options={Object.entries(missedTexts)} />
     </Row>
   </>
 }
