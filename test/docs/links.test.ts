@@ -5,7 +5,7 @@ import t from 'tap'
 
 process.chdir(join(import.meta.dirname, '../..'))
 
-const pages = ['README.md', 'CONTRIBUTING.md', ...globSync('docs/**/*.md')]
+const pages = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', ...globSync('docs/**/*.md')]
 const proseOf = (page: string): string => readFileSync(page, 'utf8').replace(/^```[^]*?^```/gm, '')
 
 /** The names that GitHub gives to headings. Of equal ones, the later have a number. */
