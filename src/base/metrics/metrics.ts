@@ -292,14 +292,14 @@ export const metrics = {
     'schedules_suspended',
     'Schedules whose due run is held back, because their owner was deleted or lacks a right'
   ),
-  scheduleRuns: counter('schedule_runs_total', 'Ticks of schedules that stored a message or put a job'),
+  scheduleRuns: counter('schedule_runs_total', 'Runs of schedules that stored a message or put a job'),
   scheduleDroppedTicks: counter(
     'schedule_dropped_ticks_total',
-    'Ticks of schedules that did not run, because they were missed or the last run had not ended'
+    'Runs of schedules that were dropped, because they were missed or the last run had not ended'
   ),
   scheduleMissedTicks: gauge(
     'schedule_missed_ticks',
-    'Ticks that were recently dropped because they were too late; it returns to 0 after 15 minutes without any'
+    'Runs that were recently dropped because they were too late; it returns to 0 after 15 minutes without any'
   ),
   scheduleOverdueSeconds: gauge(
     'schedule_overdue_seconds',

@@ -10,14 +10,14 @@ export interface Timing {
   /** The cron expression, in upper case and with single spaces. A nickname is replaced by its fields. */
   readonly cron: string
   readonly timeZone: string
-  /** The ticks are the multiples of this interval since 1970, plus `offsetMs`. */
+  /** The schedule runs at the multiples of this interval since 1970, plus `offsetMs`. */
   readonly everyMs: number
   readonly offsetMs: number
-  /** Every tick that is less late than this runs. */
+  /** A missed run is made up if it is less late than this. */
   readonly windowMs: number
-  /** Whether older ticks merge into one run, or are dropped. */
+  /** Whether older missed runs merge into one, or are dropped. */
   readonly missed: typeof missedPolicies[number]
-  /** Whether a tick is dropped while the job of the last run is pending. */
+  /** Whether a run is dropped while the job of the last run is pending. */
   readonly overlap: typeof overlapPolicies[number]
 }
 
@@ -53,7 +53,7 @@ export const hasSameTicks = (a: Timing, b: Timing): boolean =>
 /** Returns the idempotency key of the job that a tick puts. */
 export const runKey = (name: string, tickMs: number): string => `${name}@${tickMs}`
 
-/** The tick that has put a job. */
+/** The run of a schedule that has put a job. */
 export interface JobTick {
   /** The name of the schedule. */
   readonly name: string
