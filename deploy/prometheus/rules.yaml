@@ -97,15 +97,15 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The tick of a schedule is more than 10 s overdue
+          summary: The run of a schedule is more than 10 s overdue
           description: '"ringmq schedule list" shows which. Check the free disk space, and whether the job queue is full.'
       - alert: RingMQScheduleTicksMissed
         expr: ringmq_schedule_missed_ticks > 0
         labels:
           severity: warning
         annotations:
-          summary: A schedule has dropped ticks in the last 15 minutes because they were too late
-          description: The log names the schedules. "ringmq schedule trigger" runs one now, and a longer window keeps its ticks.
+          summary: A schedule has dropped runs in the last 15 minutes because they were too late
+          description: The log names the schedules. "ringmq schedule trigger" runs one now, and a longer window keeps late runs.
       - alert: RingMQSchedulesSuspended
         expr: ringmq_schedules_suspended > 0
         labels:
