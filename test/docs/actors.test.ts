@@ -5,9 +5,10 @@ import t from 'tap'
 
 process.chdir(join(import.meta.dirname, '../..'))
 
-const declaration = /readonly kind: '([a-z-]+)'/g
+/** A message is declared as an interface, or in the job queue's tables of requests and replies. */
+const declaration = /readonly kind: '([a-z-]+)'|^ {2}'?([a-z-]+)'?: (?:request|reply)\b/gm
 const kindsIn = (path: string): string[] =>
-  [...readFileSync(path, 'utf8').matchAll(declaration)].map(match => match[1]!)
+  [...readFileSync(path, 'utf8').matchAll(declaration)].map(match => match[1] ?? match[2]!)
 
 /** The kinds in the first two columns of the tables: messages and their responses. */
 const documented = new Set(
