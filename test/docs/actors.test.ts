@@ -5,10 +5,11 @@ import t from 'tap'
 
 process.chdir(join(import.meta.dirname, '../..'))
 
-/** A message is declared as an interface, or in the job queue's tables of requests and replies. */
-const declaration = /readonly kind: '([a-z-]+)'|^ {2}'?([a-z-]+)'?: (?:request|reply)\b/gm
-const kindsIn = (path: string): string[] =>
-  [...readFileSync(path, 'utf8').matchAll(declaration)].map(match => match[1] ?? match[2]!)
+/** A message is declared as an interface, or as a key in one of the job queue's tables. */
+function kindsIn (path: string): string[] {
+  const declaration = path === 'src/actors/jobs/messages.ts' ? /^ {2}'([a-z-]+)':/gm : /readonly kind: '([a-z-]+)'/g
+  return Array.from(readFileSync(path, 'utf8').matchAll(declaration), match => match[1]!)
+}
 
 /** The kinds in the first two columns of the tables: messages and their responses. */
 const documented = new Set(
