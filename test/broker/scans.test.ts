@@ -42,6 +42,19 @@ t.test("threads divide the scrub's steps by their shares of the data", async t =
   }
 })
 
+t.test('the scrub goes on after a step that had nothing to scan', async t => {
+  const every = t.captureFn((_: number, _callback: () => void) => () => {})
+  const scans = new Scans({ ...options, every })
+  const [, tick] = every.calls[0]!.args
+  const steps = t.capture(scans, 'scan', scans.scan)
+  for (let count = 0; count < 15; count++) {
+    if (count === 1) scans.add('orders-0', host.log)
+    tick()
+    await nextTurn()
+  }
+  t.equal(steps().filter(({ args: [{ fromOffset }] }) => fromOffset === 0).length, 2, 'it has begun its second round')
+})
+
 t.test('a read that fails on another thread keeps its error code', async t => {
   const scans = new Scans({
     ...options,

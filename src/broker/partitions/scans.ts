@@ -55,6 +55,10 @@ export class Scans {
       if (this.#earned < 1) return
       this.#earned--
       this.#stepping ??= this.#step()
+        .catch((error: unknown) => this.#logger.warn({ error }, 'cannot verify a closed segment'))
+        .finally(() => {
+          this.#stepping = undefined
+        })
     })
   }
 
@@ -82,32 +86,26 @@ export class Scans {
 
   /** Scans the next range of the first log that has one. A log whose round is over moves to the end of the queue. */
   async #step (): Promise<void> {
-    try {
-      for (let left = this.#scrubbed.length; left > 0; left--) {
-        const first = this.#scrubbed[0]
-        if (first === undefined) return
-        const request = first.scrubber.next(first.log)
-        if (request === undefined) {
-          this.#scrubbed.push(this.#scrubbed.shift()!)
-          continue
-        }
-        const result = await this.scan(request).catch((error: unknown) => {
-          if (!first.scrubber.isStale) throw error
-        })
-        const damage = result === undefined ? undefined : first.scrubber.done(request, result)
-        // Retention may have removed the segment meanwhile, in which case the damage is not real.
-        if (damage === undefined || !first.log.segments.some(segment => segment.base === damage.segmentBase)) return
-        this.#onDamage()
-        this.#logger.error(
-          { partition: first.name, ...damage },
-          'a closed segment is damaged on disk; restore it from a backup'
-        )
-        return
+    for (let left = this.#scrubbed.length; left > 0; left--) {
+      const first = this.#scrubbed[0]
+      if (first === undefined) return
+      const request = first.scrubber.next(first.log)
+      if (request === undefined) {
+        this.#scrubbed.push(this.#scrubbed.shift()!)
+        continue
       }
-    } catch (error) {
-      this.#logger.warn({ error }, 'cannot verify a closed segment')
-    } finally {
-      this.#stepping = undefined
+      const result = await this.scan(request).catch((error: unknown) => {
+        if (!first.scrubber.isStale) throw error
+      })
+      const damage = result === undefined ? undefined : first.scrubber.done(request, result)
+      // Retention may have removed the segment meanwhile, in which case the damage is not real.
+      if (damage === undefined || !first.log.segments.some(segment => segment.base === damage.segmentBase)) return
+      this.#onDamage()
+      this.#logger.error(
+        { partition: first.name, ...damage },
+        'a closed segment is damaged on disk; restore it from a backup'
+      )
+      return
     }
   }
 }
