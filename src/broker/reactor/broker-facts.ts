@@ -15,7 +15,8 @@ export async function brokerFacts (init: ReactorInit, disk: Disk): Promise<Respo
     errorCode: ErrorCode.NONE,
     version,
     startedMs: Math.round(systemClock.wallMs() - process.uptime() * 1000),
-    threads: metricRows(init.metrics).slice(0, init.threads).map(row => ({ connections: row.at(metrics.connections) })),
+    // The first row of metrics is the main thread's, which has no connections.
+    threads: metricRows(init.metrics).slice(1).map(row => ({ connections: row.at(metrics.connections) })),
     dataDir,
     ...usage && { totalBytes: usage.usedBytes + usage.freeBytes, freeBytes: usage.freeBytes },
     settings: init.shownSettings

@@ -503,6 +503,7 @@ t.test('a broker shows its threads, disk and settings', async t => {
   const { items: [{ id }] } = await ok('GET /brokers')
   const details = await ok(`GET /brokers/${id}`)
   t.match(details, { state: 'up', version: /^\d/, threads: { length: 1 }, disk: { path: dataDir } })
+  t.ok(details.threads[0].connections > 0, "the console's own connection is counted")
   t.match(details.settings.find(({ value }: any) => value === dataDir), { source: 'startBroker' })
   t.match((await api('POST /brokers/99/admit')).json, { status: 404 })
   t.match((await api(`POST /brokers/${id}/drain`, { dryRun: true })).json, { status: 409, detail: /no other broker/ })
