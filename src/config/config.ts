@@ -43,7 +43,7 @@ export { ConfigError }
 /** A request is passed to another thread in one message, which is limited to 128 MiB including its envelope. */
 const requestBytesMax = 127 * 1024 * 1024
 
-const never = (instead: string): { unused: Unused } => ({ unused: { until: 'never', instead } })
+const never = (instead: string): { unused: Unused } => ({ unused: { instead } })
 
 export const settings = {
   nodeId: setting('node_id', 'broker-1', nodeName, 'Name of this broker, unique in its cluster'),

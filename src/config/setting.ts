@@ -47,15 +47,13 @@ export interface Setting<T = unknown> extends Kind<T> {
 export const shownValue = ({ isSecret }: Setting, value: unknown): unknown =>
   isSecret === true && String(value) !== '' ? '[hidden]' : value
 
-/** Describes a setting that existing configuration files contain, but that RingMQ does not need, or not yet. */
+/** Describes a setting that existing configuration files contain, but that RingMQ does not need. */
 export interface Unused {
-  readonly until: 'later' | 'never'
   /** The end of a sentence that says what the broker does instead. */
   readonly instead: string
 }
 /** Returns the explanation for a user of a setting that has no effect. */
-export const withoutEffect = ({ until, instead }: Unused): string =>
-  `has no effect${until === 'later' ? ' yet' : ''}: ${instead}`
+export const withoutEffect = ({ instead }: Unused): string => `has no effect: ${instead}`
 
 /** Returns a schema that normalizes a value with `prepare` before `schema` validates it. */
 const prepared = <T>(
