@@ -1,6 +1,6 @@
 /**
- * Runs all kinds of work together on a broker with many threads and partitions, and otherwise default settings. A small
- * machine cannot show the speed of many threads, but it shows their results, their memory and where the work lands.
+ * Runs all kinds of work together on a broker with many threads and partitions. A small machine cannot show the speed of
+ * many threads, but it shows their results, their memory and where the work lands.
  * All rounds share one data folder, and each starts the broker anew.
  */
 import { join } from 'node:path'
@@ -25,6 +25,8 @@ export interface Round {
 }
 
 const mebibyte = 2 ** 20
+/** Default caches grow with the threads. How far they fill is chance, and would hide what else the threads keep. */
+const cacheFlags = ['--performance-write-cache-size', '32MiB', '--performance-read-cache-size', '64MiB']
 const keptMiBMax = ({ threads, hasTls }: Round): number => 176 + (hasTls ? 46 : 43) * threads
 export const roundMsMax = 600_000
 
@@ -49,7 +51,7 @@ export async function runTrial (t: Test, rounds: readonly Round[], checkout = pr
     const name = `round ${index + 1}: ${threads} threads ${hasTls ? 'with' : 'without'} TLS`
     await t.test(name, { timeout: roundMsMax }, async t => {
       const flags = ['--threads', String(threads), '--jobs-port', '0', ...hasTls ? securityFlags(folder) : []]
-      const broker = await BrokerProcess.start({ dataDir, flags, root, env })
+      const broker = await BrokerProcess.start({ dataDir, flags: [...flags, ...cacheFlags], root, env })
       const { address } = broker
       const load = new Load({ sdk, address, security: hasTls ? folder : undefined, messages, jobs })
       t.teardown(async () => {
